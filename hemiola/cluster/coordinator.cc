@@ -92,6 +92,10 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant c
   work_.set_clock(elapsed, is_first ? std::nullopt : std::optional(now));
   work_.on_membership_changed(changed_at);
   planner_.on_membership_changed(out);
+  if (membership.nodes() < options_.min_nodes && !is_shutting_down()) {
+    out.log(Level::warning, "too few nodes are left (cluster.min_nodes): saving the progress");
+    shut_down_gracefully("too few nodes are left", out);
+  }
   propose_membership(now, out);
 }
 
@@ -179,6 +183,8 @@ void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox&
                      options_.self, now, out);
   }
   if (!work_.on_finished(worker, now)) return;
+  if (membership_.nodes() < options_.min_nodes)
+    return end_after_removal(membership_.nodes(), now, out);
   end(Result::succeeded, shutdown_reason_.empty() ? "all workers are done" : shutdown_reason_, now,
       out);
 }

@@ -128,6 +128,8 @@ class Coordinator {
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
+  void end_after_removal(size_t remaining, Instant now, Outbox& out);
+  void let_hung_node_leave(NodeId node, Instant now, Outbox& out);
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
   void end_after_early_failure(Instant now, Outbox& out);
   void log_absent(Instant now, Outbox& out);
@@ -154,6 +156,12 @@ class Coordinator {
 
   bool defers_departures_ = false;
   std::string shutdown_reason_;  // why the job ends early; empty if it does not
+  // How the job ends if too few nodes are left.
+  struct Removal {
+    std::string reason = "the leader was lost";
+    Result result = Result::retryable;
+    ErrorCode code = ErrorCode::job_failed;
+  } last_removal_;
   Bytes end_message_;
   std::set<NodeId> disconnected_;  // members that cannot be told of the end
   std::set<NodeId> unconfirmed_;   // nodes that have been told, and have not confirmed it

@@ -63,7 +63,9 @@ void Coordinator::propose_membership(Instant now, Outbox& out) {
   using Stage = MembershipPlanner::Stage;
   if (phase_ == Phase::gathering) planner_.propose(Stage::gathering, now, out);
   if (phase_ == Phase::connecting) planner_.propose(Stage::connecting, now, out);
-  if (phase_ == Phase::running) planner_.propose(Stage::running, now, out);
+  if (phase_ == Phase::running) {
+    planner_.propose(is_shutting_down() ? Stage::stopping : Stage::running, now, out);
+  }
 }
 
 void Coordinator::rebalance(Instant now, Outbox& out) {
@@ -88,25 +90,40 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
   if (phase_ == Phase::ending) return on_end_confirmed(node, out);
   if (phase_ == Phase::over || planner_.removed().contains(node) || !membership_.has(node)) return;
   const size_t remaining = planner_.members_without(node);
-  const bool too_few = membership_.rank_of(node) && remaining < options_.min_nodes;
+  // Once there is something to save, too few nodes still form a membership in order to save it.
+  const size_t needed = membership_.begun || phase_ == Phase::running ? 1 : options_.min_nodes;
+  const bool too_few = membership_.rank_of(node) && remaining < needed;
   // Only a roll call may remove the leader itself.
   const bool is_needed = node == options_.self && !planner_.is_excluded(node);
-  if (!options_.survives_failures || too_few || is_needed) {
-    std::string why = reason;
-    if (options_.survives_failures && remaining > 0 && remaining < options_.min_nodes) {
-      why +=
-          fmt::format("; {} {} left, but the job needs at least {}", number_of(remaining, "node"),
-                      remaining == 1 ? "is" : "are", options_.min_nodes);
-    }
-    return end(otherwise, why, now, out, code);
-  }
+  last_removal_ = {reason, otherwise, code};
+  if (!options_.survives_failures || too_few || is_needed)
+    return end_after_removal(remaining, now, out);
   planner_.remove(node);
   out.log(Level::warning, reason);
   propose_membership(now, out);
 }
 
+void Coordinator::end_after_removal(size_t remaining, Instant now, Outbox& out) {
+  std::string why = last_removal_.reason;
+  if (options_.survives_failures && remaining > 0 && remaining < options_.min_nodes) {
+    why += fmt::format("; {} {} left, but the job needs at least {}", number_of(remaining, "node"),
+                       remaining == 1 ? "is" : "are", options_.min_nodes);
+  }
+  end(last_removal_.result, why, now, out, last_removal_.code);
+}
+
+// The node repeats its request with every heartbeat.
+void Coordinator::let_hung_node_leave(NodeId node, Instant now, Outbox& out) {
+  if (phase_ != Phase::running || !options_.survives_failures || defers_departures_) return;
+  if (planner_.is_blocked() || membership_.nodes() == 1 || !membership_.rank_of(node)) return;
+  last_removal_ = {"the program of " + name_of(node) + " hung"};
+  planner_.approve({.leaving = {node}});
+  propose_membership(now, out);
+}
+
 void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Outbox& out) {
   if (phase_ == Phase::ending || membership_.leaves(from)) return;
+  if (ask.hangs) return let_hung_node_leave(from, now, out);
   if (phase_ == Phase::gathering || (phase_ == Phase::connecting && !membership_.begun)) {
     const size_t present = membership_.nodes() - planner_.removed().size();  // including `from`
     const bool leaves_alone = options_.survives_failures && !ask.whole_job && from != options_.self;

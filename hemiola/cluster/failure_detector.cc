@@ -9,7 +9,6 @@ namespace {
 
 constexpr int64_t kSilenceLimitFactor = 4;  // times the longest recent gap between heartbeats
 constexpr int64_t kOverdueHeartbeats = 3;
-constexpr Duration kShortestLimit = seconds(2);
 constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with each heartbeat
 
 }  // namespace
@@ -22,7 +21,7 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
       name_of(peer) + " has been silent for " + text_of(now - history.heard);
   if (o.on_silence == OnSilence::remove) {
     const Duration adaptive_limit{kSilenceLimitFactor * history.longest.ns};
-    if (silence >= std::min(o.silence_limit, std::max(kShortestLimit, adaptive_limit))) {
+    if (silence >= std::min(o.silence_limit, std::max(o.replacement_time, adaptive_limit))) {
       return {Silence::failed, description};
     }
   }

@@ -38,8 +38,9 @@ struct SilenceVerdict {
 };
 
 // Under OnSilence::remove, the limit is four times the longest recent gap between the peer's
-// heartbeats, from 2 s to `silence_limit`, so it adapts to the load. Under OnSilence::end it is
-// `silence_limit`, and OnSilence::wait only warns. `busy_allowance` extends all limits.
+// heartbeats, from `replacement_time` to `silence_limit`, so it adapts to the load. Under
+// OnSilence::end it is `silence_limit`, and OnSilence::wait only warns. `busy_allowance` extends
+// all limits.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 

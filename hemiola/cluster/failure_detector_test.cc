@@ -9,6 +9,16 @@ constexpr NodeId kPeer{2};
 
 Instant at(double s) { return Instant{} + seconds(s); }
 
+TEST(JudgeSilence, A_silent_peer_is_awaited_as_long_as_replacing_it_takes_but_at_most_30_seconds) {
+  for (const auto& [replacement, limit] : {std::pair{5, 5}, {12, 12}, {300, 30}}) {
+    const ClusterOptions o{.on_silence = OnSilence::remove,
+                           .replacement_time = seconds(replacement)};
+    EXPECT_EQ(judge_silence(NodeId{1}, {}, Instant{} + seconds(limit - 0.1), o).what,
+              Silence::warn);
+    EXPECT_EQ(judge_silence(NodeId{1}, {}, Instant{} + seconds(limit), o).what, Silence::failed);
+  }
+}
+
 TEST(FailureDetector, A_short_silence_causes_no_warning) {
   const ClusterOptions o;
   EXPECT_EQ(judge_silence(kPeer, {at(10), {}}, at(12.9), o).what, Silence::none);

@@ -55,7 +55,7 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   const bool takes_requests = stage != Stage::connecting;
   Membership next;
   next.generation = Generation{membership_.generation.value + 1};
-  next.begun = membership_.begun || stage == Stage::running;
+  next.begun = membership_.begun || stage >= Stage::running;
   next.run = membership_.generation == Generation{0} ? options_.run : membership_.run;
   for (size_t i = 0; i < membership_.participants(); ++i) {
     const Member& m = membership_.participant(i);
@@ -66,7 +66,8 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   }
   if (next.members.empty()) next.members.swap(next.leaving);
   for (const auto& [node, join] : joining_) {
-    const bool would_delay_job = join.is_loading_data && stage != Stage::gathering;
+    const bool would_delay_job =
+        stage == Stage::stopping || (join.is_loading_data && stage != Stage::gathering);
     if (!takes_requests || would_delay_job || next.has(node)) continue;
     next.members.push_back({node, join.address, join.workers, {}, join.instance});
   }

@@ -17,7 +17,7 @@ namespace hemiola {
 
 class MembershipPlanner {
  public:
-  enum class Stage : uint8_t { gathering, connecting, running };
+  enum class Stage : uint8_t { gathering, connecting, running, stopping };
 
   // Both arguments must outlive the planner. `membership` is always the coordinator's current one.
   MembershipPlanner(const ClusterOptions& options, const Membership& membership)

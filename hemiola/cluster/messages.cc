@@ -89,7 +89,7 @@ using HeartbeatFormat =
                &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
                &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::waited,
                &Heartbeat::links, &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
-               &Heartbeat::opens_all_links, &Heartbeat::awaited_sum>;
+               &Heartbeat::opens_all_links, &Heartbeat::awaited_sum, &Heartbeat::activities>;
 Bytes Heartbeat::encode() const { return HeartbeatFormat::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) {
   return HeartbeatFormat::read(body);
@@ -114,7 +114,8 @@ std::optional<BlocksDone> BlocksDone::decode(const Bytes& body) {
   return BlocksDoneFormat::read(body);
 }
 
-using AskLeaveFormat = WireFormat<AskLeave, &AskLeave::whole_job, &AskLeave::may_wait>;
+using AskLeaveFormat =
+    WireFormat<AskLeave, &AskLeave::whole_job, &AskLeave::may_wait, &AskLeave::hangs>;
 Bytes AskLeave::encode() const { return AskLeaveFormat::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveFormat::read(body); }
 

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/cluster/hang_detector.h"
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/core/memory/bytes.h"
@@ -110,6 +111,7 @@ struct Heartbeat {
   bool opens_all_links = false;  // from the leader: open the links that are not open yet
   // The round of Reduce for which all workers of the sender are waiting, if any.
   std::optional<uint32_t> awaited_sum;
+  Activities activities = 0;  // of the sender's workers; from the leader, of all
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);
@@ -175,6 +177,7 @@ struct AskLeave {
   bool whole_job = false;
   // The departure is postponed for as long as it would leave fewer than ClusterOptions::min_nodes.
   bool may_wait = false;
+  bool hangs = false;  // the sender leaves even if the job is stopping, or then has to stop
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);

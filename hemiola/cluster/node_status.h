@@ -32,6 +32,16 @@ class NodeStatus {
   const std::map<NodeId, Duration>& waited() const { return waited_; }
   void set_waited(NodeId node, Duration waited) { waited_[node] = waited; }
 
+  void set_activities(NodeId node, Activities activities) { activities_[node] = activities; }
+  Activities activities_in(const Membership& membership) const {
+    if (membership.rank_of(options_.self) != 0u) return leader_status_.activities;
+    Activities all = 0;
+    for (const Member& member : membership.members) {
+      if (activities_.contains(member.node)) all |= activities_.at(member.node);
+    }
+    return all;
+  }
+
   const Heartbeat& leader_status() const { return leader_status_; }
   void set_leader_status(Heartbeat status, Instant now) {
     leader_status_ = std::move(status);
@@ -61,6 +71,7 @@ class NodeStatus {
   const ClusterOptions& options_;
   std::set<NodeId> loading_;
   std::map<NodeId, Duration> waited_;
+  std::map<NodeId, Activities> activities_;
   Heartbeat leader_status_;
   Instant leader_status_time_;
   uint64_t heartbeats_ = 0;  // how many this node has made

@@ -85,10 +85,13 @@ void declare(Settings& s, ClusterOptions& o) {
         "what to do when a node is connected but silent: keep waiting, or end the job")
       .only("cluster.on_loss=end");
   s.add("cluster.silence_limit_s", o.silence_limit,
-        "how long a node may be silent before the job ends")
-      .from(3, 1e6)
-      .unit("s")
-      .only("cluster.on_silence=end");
+        "the longest wait for a silent node; one that is quick to replace is removed sooner")
+      .from(2, 1e6)
+      .unit("s");
+  s.add("cluster.hang_limit_s", o.hang_limit,
+        "how long the others wait for a program without progress before its node is replaced")
+      .from(1, 1e6)
+      .unit("s");
   s.add("cluster.on_loss", o.survives_failures, {{"continue", true}, {"end", false}},
         "what to do when a node is lost: continue without it, or end the job");
   s.add("cluster.min_nodes", o.min_nodes, "minimum number of nodes; the job ends if fewer remain")

@@ -39,6 +39,9 @@ struct TimeLimit {
 // Reads a text such as "none", "30 s", "10 min" or "8 h", or throws Error.
 TimeLimit parse_time_limit(std::string_view text);
 
+// Real machines are often silent for a few seconds, and then continue.
+inline constexpr Duration kShortestReplacementTime = seconds(5);
+
 struct ClusterOptions {
   NodeId self{0};
   uint32_t nodes = 1;      // how many the job has at its start
@@ -68,6 +71,9 @@ struct ClusterOptions {
   OnSilence on_silence = OnSilence::wait;
   // See judge_silence() in failure_detector.h.
   Duration silence_limit = seconds(30);
+  // About how long it takes to replace a node, and so how long waiting for a silent one pays.
+  Duration replacement_time = seconds(2);
+  Duration hang_limit = seconds(1800);  // for how long a program may hold up the others
   // For how long a healthy node may be too busy to send heartbeats, for example in a loop over a
   // large model. It extends the limits above.
   Duration busy_allowance{};

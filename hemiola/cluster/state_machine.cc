@@ -127,6 +127,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   check_silent_peers(now, out);
   review_links(now, out);
   wait_while_blocked(now, out);
+  leave_if_in_the_way(out);
   if (phase_ == Phase::over) return;
   rebalance_if_due(now, out);
   for (const NodeId peer : connections_.dialled_peers()) {
@@ -144,6 +145,8 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
 Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
   Heartbeat heartbeat = status_.next_heartbeat(coordinates());
   heartbeat.awaited_sum = calls_.awaited_sum();
+  heartbeat.activities =
+      leader() == options_.self ? status_.activities_in(membership_) : hang_detector_.activities();
   if (!tracks_members()) return heartbeat;
   const MemberLinks& links = link_monitor_.links();
   heartbeat.links = links.report(membership_, now);
@@ -208,6 +211,7 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_waited(from, heartbeat.waited);
+  status_.set_activities(from, heartbeat.activities);
   status_.set_loading(from, heartbeat.is_loading_data);
   if (coordinates() && generation == membership_.generation) {
     coordinator_->note_awaited_sum(from, heartbeat.awaited_sum);

@@ -60,6 +60,16 @@ struct BlockedJob {
   ProgressLog progress_log;  // the finished work when the job became blocked, a few seconds ago
 };
 
+// How the state machine looks at the rest of its node. All are called in the event loop.
+struct NodeLink {
+  // The node has joined a running job and has no copy of the model yet.
+  std::function<bool()> lacks_model = [] { return false; };
+  // The node is being sent the model, and has nothing that the others lack.
+  std::function<bool()> only_receives = [] { return false; };
+  std::function<std::vector<WorkerSample>()> workers = [] { return std::vector<WorkerSample>(); };
+  std::function<void(const JobOver&, const ProgressLog&)> on_end = [](auto&, auto&) {};
+};
+
 class ClusterStateMachine : public StateMachine {
  public:
   // Throws Error if the options are invalid.
@@ -73,6 +83,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
   // The allowance depends on the size of the model, and so is not known at first.
   void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
+  void set_replacement_time(Duration time) { options_.replacement_time = time; }
   // Sets Heartbeat::waited.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
   // Empty unless this node is the leader and the workers are running.
@@ -84,13 +95,18 @@ class ClusterStateMachine : public StateMachine {
   // Call this in each generation, before the node is ready. All members then learn of it with the
   // progress log, even if this node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
-  // A node that lacks the model lets others propose a membership first (roll_call.h).
-  void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
+  void link_to(NodeLink node) { node_ = std::move(node); }
   // This is known only when the program has declared its tables. Call it before the first event.
   void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
   // Call this before the first event or, if ClusterOptions::state_machines is not 0, from
   // NodeCore::on_renew. REQUIRES: this node has not sent Ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
+
+ protected:
+  // Warns that the program may hang.
+  virtual void report_stall(const std::string& line, Outbox& out) { out.log(Level::warning, line); }
+  // The job is over for this node, and its hung program will never notice that.
+  virtual void abandon_program(const JobOver&) {}
 
  private:
   // The node is `idle` before the first event, `joining` until it is in a membership, and
@@ -205,6 +221,8 @@ class ClusterStateMachine : public StateMachine {
   void on_leave_requested(const LeaveAsked& request, Outbox& out);
   void send_leave_request(Outbox& out);
   void end_after_leaving(Outbox& out);
+  void leave_if_in_the_way(Outbox& out);
+  void end_as_hung(Outbox& out);
   void end_with(JobOver outcome, Outbox& out);
 
   bool coordinates() const { return coordinator_.has_value(); }
@@ -221,6 +239,7 @@ class ClusterStateMachine : public StateMachine {
 
   PeerConnections connections_;
   FailureDetector detector_;
+  HangDetector hang_detector_{options_};
   HeartbeatPlan heartbeat_plan_;
   LinkMonitor link_monitor_;
   StoreMonitor store_;
@@ -242,7 +261,9 @@ class ClusterStateMachine : public StateMachine {
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
   bool defers_departures_ = false;
-  std::function<bool()> lacks_model_ = [] { return false; };
+  NodeLink node_;
+  bool was_hung_ = false;  // it has asked to leave for that reason
+  Duration stopping_;      // for how long the job has been stopping
   // A failure to load the data that has not been reported yet, such as for lack of a connection.
   std::optional<PendingFailure> load_failure_;
   std::optional<PendingFailure> reported_failure_;  // awaits the leader's answer

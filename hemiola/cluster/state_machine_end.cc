@@ -47,10 +47,10 @@ void ClusterStateMachine::report_load_failure(Instant now, Outbox& out) {
   report_failure(std::exchange(load_failure_, std::nullopt)->failed, now, out);
 }
 
-// True if the job can continue without this node, even if it is the leader.
+// True if the job can continue or at least save without this node, even if it is the leader.
 bool ClusterStateMachine::others_can_continue() const {
   return options_.survives_failures && options_.membership_storage == MembershipStorage::store &&
-         membership_.nodes() > std::max(options_.min_nodes, 1u);
+         membership_.nodes() > (calls_.knows_of_work() ? 1 : std::max(options_.min_nodes, 1u));
 }
 
 JobOver ClusterStateMachine::outcome_of(const Failed& cause, bool others_continue) const {
@@ -82,8 +82,42 @@ void ClusterStateMachine::send_leave_request(Outbox& out) {
            AskLeave{leave_request_->whole_job, leave_request_->may_wait}.encode());
 }
 
+// Called with each heartbeat. A node is in the way if its program hangs, or if a stop would have to
+// wait until it has received the model.
+void ClusterStateMachine::leave_if_in_the_way(Outbox& out) {
+  if (phase_ == Phase::over || !membership_.rank_of(options_.self)) return;
+  const bool is_stopping = status_.leader_status().shutting_down;
+  stopping_ = is_stopping ? stopping_ + options_.heartbeat : Duration{};
+  if (is_stopping || leave_request_) {  // a preemption leaves no time to wait for a silent node
+    options_.replacement_time = std::min(options_.replacement_time, kShortestReplacementTime);
+  }
+  const bool is_dispensable = coordinates() ? others_can_continue() : options_.survives_failures;
+  if (stopping_ > options_.end_wait && is_dispensable && node_.only_receives()) {
+    return end_after_leaving(out);
+  }
+  if (!calls_.knows_of_work()) return;
+
+  // The job cannot do without its only node, even if one of its workers waits for another.
+  const Activities job = membership_.nodes() > 1 ? status_.activities_in(membership_) : 0;
+  const auto [action, warning] = hang_detector_.judge(node_.workers(), job, stopping_);
+  status_.set_activities(options_.self, hang_detector_.activities());
+  if (!warning.empty()) report_stall(warning, out);
+  if (action == HangDetector::Action::none) return;
+  if (action == HangDetector::Action::exit) return end_as_hung(out);
+  was_hung_ = true;
+  out.send(leader(), Kind::ask_leave, AskLeave{.hangs = true}.encode());
+}
+
+void ClusterStateMachine::end_as_hung(Outbox& out) {
+  const JobOver outcome{.reason = name_of(options_.self) + " was removed because its program hung",
+                        .fenced = true};
+  end_with(outcome, out);
+  abandon_program(outcome);
+}
+
 // REQUIRES: the other nodes need nothing more from this one.
 void ClusterStateMachine::end_after_leaving(Outbox& out) {
+  if (was_hung_) return end_as_hung(out);
   JobOver outcome{true, name_of(options_.self) + " has left on request"};
   outcome.left = true;
   outcome.early = true;
@@ -110,6 +144,7 @@ void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {
 
 void ClusterStateMachine::end_with(JobOver outcome, Outbox& out) {
   phase_ = Phase::over;
+  node_.on_end(outcome, calls_.log());
   calls_.on_job_over(outcome.ok, out);
   out.notify(std::move(outcome));
 }

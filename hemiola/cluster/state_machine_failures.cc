@@ -84,7 +84,7 @@ void ClusterStateMachine::review_links(Instant now, Outbox& out) {
     if (coordinates()) coordinator_->hold_membership();
     send_heartbeats(now, out);
   }
-  const bool has_state = !membership_.begun || (calls_.knows_of_work() && !lacks_model_());
+  const bool has_state = !membership_.begun || (calls_.knows_of_work() && !node_.lacks_model());
   if (const auto survivors = link_monitor_.decide(review.own, has_state, now)) {
     act_on_roll_call(*survivors, review.own, now, out);
   }
@@ -179,9 +179,10 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
   } else if (waited >= options_.patience || (leave_request_ && leave_request_->whole_job)) {
     end_with({.reason = kCutOff + why, .early = true, .code = ErrorCode::cut_off}, out);
   } else if (leave_request_ && !leave_request_->may_wait && waited >= kPatienceWhenPreempted) {
-    end_with(
-        {.reason = name_of(options_.self) + " cannot leave gracefully: " + why, .fenced = true},
-        out);
+    end_with({.reason = name_of(options_.self) + " cannot leave gracefully: " + why,
+              .fenced = true,
+              .code = ErrorCode::cut_off},
+             out);
   }
 }
 

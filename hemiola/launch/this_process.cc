@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <fstream>
+#include <sstream>
 
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/types.h"
@@ -38,6 +39,23 @@ uint32_t usable_cores() {
   return ::sched_getaffinity(0, sizeof cores, &cores) == 0
              ? static_cast<uint32_t>(CPU_COUNT(&cores))
              : 0;
+}
+
+double process_age() {
+  constexpr int kFieldsBeforeStart = 19;  // after the name, which may contain spaces
+  std::string text;
+  std::getline(std::ifstream("/proc/self/stat"), text);
+  std::istringstream fields(text.substr(text.rfind(')') + 1));
+  for (int i = 0; i < kFieldsBeforeStart; ++i) fields >> text;
+  double start = 0;
+  if (!(fields >> start)) return 0;
+  return seconds_on(CLOCK_BOOTTIME) - start / static_cast<double>(::sysconf(_SC_CLK_TCK));
+}
+
+void request_stack_trace() {
+  const int signal = SIGRTMAX - 1;
+  struct sigaction action {};
+  if (::sigaction(signal, nullptr, &action) == 0 && action.sa_handler != SIG_DFL) ::raise(signal);
 }
 
 std::string host_name() {

@@ -13,7 +13,11 @@ double thread_cpu_seconds();
 double resident_bytes();
 uint32_t usable_cores();  // the cores in this process's CPU affinity mask; 0 if unknown
 std::string host_name();
-double unix_time();  // in seconds
+double unix_time();    // in seconds
+double process_age();  // in seconds; 0 if unknown
+
+// Raises SIGRTMAX - 1 if it has a handler. That of the Python package prints all threads' stacks.
+void request_stack_trace();
 
 // Kills this process with SIGKILL after `seconds`, unless the timer is destroyed first.
 class KillTimer {

@@ -1,5 +1,9 @@
 #include "hemiola/runtime/emergency_checkpoint.h"
 
+#include <dirent.h>
+#include <fmt/core.h>
+#include <sys/file.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -7,6 +11,8 @@
 #include <utility>
 
 #include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/runtime/state_note.h"
+#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/survivor_rows.h"
 
 namespace hemiola::runtime {
@@ -69,7 +75,60 @@ void await_files(const std::vector<std::string>& files) {
   }
 }
 
+// Checkpoints that the run has passed over when it resumed do not count.
+bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFlags& resumed) {
+  const auto newest = newest_good(folder, [](const std::string&) {});
+  if (!newest) return false;
+  const Manifest& manifest = newest->manifest;
+  if (manifest.sequence > resumed.number && manifest.sequence <= resumed.last) return false;
+  return decode_state_note(manifest.program_note).open.step >= steps;
+}
+
+// The only table of a program with steps is the placeholder of Declarations::close().
+void write_state(const std::string& path, const ProgramState& state, Manifest& manifest) {
+  StoredTable& table = manifest.tables.at(0);
+  float zero = 0;
+  const ShardContent row({.name = table.name, .rows = 1, .row_length = 1},
+                         {{.rows = 1, .row_length = 1, .chunks = {&zero}, .key_step = 1}});
+  const auto shard = std::make_shared<ShardFile>(path + "/" + shard_name(table.name, 0), disk());
+  const auto file = std::make_shared<ProgramStateFile>(path + "/" + state.file, disk());
+  Background writer(2, 1 << 20);
+  ShardFile::send(shard, row, writer);
+  ProgramStateFile::send(file, state.parts, writer);
+  writer.wait();
+  table.shards = {{shard->finish(), 1}};
+  manifest.program_file = file->finish();
+  manifest.program_note = state.note;
+}
+
 }  // namespace
+
+void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
+                            const ProgressLog& log, const ProgramPosition& position,
+                            const std::function<ProgramState()>& state, EventStream& events) try {
+  if (log.pass() != position.pass) return;
+  const std::string& folder = checkpoints.folder();
+  make_folders(folder, disk());
+  const std::shared_ptr<DIR> lock(::opendir(folder.c_str()), [](DIR* open) {
+    if (open) ::closedir(open);
+  });
+  if (lock) ::flock(::dirfd(lock.get()), LOCK_EX);  // without it, a checkpoint may be written twice
+  if (has_checkpoint_of(position.counters.steps, folder, resumed)) return;
+
+  const ProgramState program = state();
+  Manifest manifest = checkpoints.base_manifest();
+  manifest.nodes = manifest.workers = 1;
+  manifest.progress_log = position.log_for_checkpoint(log);
+  manifest.progress_log->history().resumed_at = seconds(position.counters.last_pass_ended);
+  manifest.epochs.assign(position.complete_records().begin(), position.complete_records().end());
+  const std::string path = publish_checkpoint(
+      folder, manifest, [&](const std::string& into) { write_state(into, program, manifest); });
+  events.log(Level::warning, fmt::format("an emergency checkpoint after {} steps is in {}",
+                                         position.counters.steps, path));
+  events.emit(CheckpointSaved{path});
+} catch (const std::exception& error) {
+  events.log(Level::warning, std::string("cannot write an emergency checkpoint: ") + error.what());
+}
 
 void EmergencyCheckpoints::write(BlockedJob blocked, const NodeGeneration& generation,
                                  const Declarations& declared, EventStream& events) {

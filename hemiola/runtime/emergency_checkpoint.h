@@ -19,6 +19,7 @@
 #include <mutex>
 
 #include "hemiola/cluster/state_machine.h"
+#include "hemiola/config/flags.h"
 #include "hemiola/runtime/generation.h"
 #include "hemiola/storage/background.h"
 
@@ -49,5 +50,12 @@ class EmergencyCheckpoints {
   std::shared_ptr<TableUse> in_place_ = std::make_shared<TableUse>();
   Background writer_{0, 0};  // the thread that writes; the zeros say that it needs no buffers
 };
+
+// Under exact and local steps every program has the whole state, and saves it when the job has
+// failed. Programs that share a folder take turns, and write only if they have come further than
+// its newest checkpoint. Success or failure is logged.
+void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
+                            const ProgressLog& log, const ProgramPosition& position,
+                            const std::function<ProgramState()>& state, EventStream& events);
 
 }  // namespace hemiola::runtime

@@ -45,7 +45,16 @@ Key random_row(const table::FetchCall& fetch, Random& random) {
 }  // namespace
 
 record::Activity MeteredWorker::switch_to(record::Activity activity) {
-  return meter_ ? meter_->switch_to(activity, recorder_->now()) : activity;
+  if (meter_) meter_->switch_to(activity, recorder_->now());
+  return sampled_->activity.exchange(activity);
+}
+
+WorkerSample MeteredWorker::sample() const {
+  using enum WorkerSample::State;
+  const record::Activity activity = sampled_->activity;
+  if (sampled_->is_in_call || activity == record::Activity::paused)
+    return {sampled_->progress, waiting};
+  return {sampled_->progress, activity == record::Activity::saving ? saving : computing};
 }
 
 void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
@@ -55,6 +64,7 @@ void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
 
 void MeteredWorker::Port::start_measuring(std::function<record::ProcessUsage()> row_reads,
                                           bool has_keys) {
+  serves_program_ = true;
   is_measuring_ = worker_.meter_ != nullptr;
   row_reads_ = std::move(row_reads);
   has_keys_ = has_keys;
@@ -71,6 +81,17 @@ void MeteredWorker::Port::post(Call& call) {
 }
 
 void MeteredWorker::Port::wait(Call& call) {
+  if (!serves_program_) return real_.wait(call);
+  struct InCall {
+    Sampled& sampled;
+    ~InCall() { sampled.is_in_call.store(false, std::memory_order_relaxed); }
+  } in_call{*worker_.sampled_};
+  in_call.sampled.is_in_call.store(true, std::memory_order_relaxed);
+  in_call.sampled.advance();
+  measure_wait(call);
+}
+
+void MeteredWorker::Port::measure_wait(Call& call) {
   if (!is_measuring_ || call.is_done()) return real_.wait(call);
   record::WorkerMeter& meter = *worker_.meter_;
   meter.begin_call(worker_.recorder_->now());
@@ -109,6 +130,7 @@ void MeteredWorker::Port::slow_down() {
 }
 
 void MeteredWorker::Port::note_step(size_t examples) {
+  worker_.sampled_->advance();
   if (!is_measuring_) return;
   if (worker_.slowdown_ > 1) slow_down();
   const Instant now = worker_.recorder_->now();

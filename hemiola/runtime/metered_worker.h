@@ -4,11 +4,14 @@
 // requests (Calls) to its node and waits for them. So a wrapper of that port sees all communication
 // and waiting, however the workers synchronise. The rest of the runtime only has to say when the
 // worker evaluates or saves the model. The node's recorder collects the measurements for the run's
-// performance report. Without a recorder, all of this does nothing.
+// performance report. Without a recorder, only sample() works.
 #pragma once
 
+#include <atomic>
 #include <functional>
+#include <memory>
 
+#include "hemiola/cluster/hang_detector.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/record/node_recorder.h"
@@ -36,6 +39,8 @@ class MeteredWorker {
     if (meter_) meter_->count_block();
   }
 
+  WorkerSample sample() const;  // may be called in any thread
+
   // Switches to an activity for as long as it lives.
   class Scope {
    public:
@@ -61,7 +66,7 @@ class MeteredWorker {
     // this generation, and how stale they were. `has_keys` is false if whole partitions of a matrix
     // rotate among the nodes, and then neither reads nor waiting times are recorded for rows.
     void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
-    void stop_measuring() { is_measuring_ = false; }
+    void stop_measuring() { serves_program_ = is_measuring_ = false; }
 
     WorkerId worker() const override { return real_.worker(); }
     void post(Call& call) override;
@@ -78,11 +83,12 @@ class MeteredWorker {
     // Charges the time `blocked` to one of the rows that the call has fetched, chosen at random, so
     // that the report can name the rows that cause the most waiting.
     void attribute_wait_to_row(const Call& call, Duration blocked);
+    void measure_wait(Call& call);
     void slow_down();  // sleeps to inject the slowdown
 
     WorkerPort& real_;
     MeteredWorker& worker_;
-    bool is_measuring_ = false, has_keys_ = false;
+    bool serves_program_ = false, is_measuring_ = false, has_keys_ = false;
     std::function<record::ProcessUsage()> row_reads_;
     record::ProcessUsage reported_reads_;  // the totals that the meter has already been given
     Instant next_reads_;                   // when row_reads_ is to be called again
@@ -91,6 +97,16 @@ class MeteredWorker {
   };
 
  private:
+  struct Sampled {
+    std::atomic<uint64_t> progress = 0;
+    std::atomic<bool> is_in_call = false;
+    std::atomic<record::Activity> activity = record::Activity::paused;
+
+    // Only one thread writes, so this needs no locked instruction.
+    void advance() { progress.store(progress + 1, std::memory_order_relaxed); }
+  };
+
+  std::shared_ptr<Sampled> sampled_ = std::make_shared<Sampled>();
   record::NodeRecorder* const recorder_;
   record::WorkerMeter* const meter_;
   const double slowdown_;

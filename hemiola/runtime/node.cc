@@ -127,7 +127,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   if (knows_run) enter_folder();
   open_run(attachment_.joins_later);
   if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
-  cluster.set_model_check([this] { return state_->lacks_model(); });
+  cluster.link_to(link_for_cluster());
   cluster.set_needs_every_update(declared().has_stamps());
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
   if (self_.value != 0 || attachment_.joins_later) return;
@@ -141,6 +141,31 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
   // Create the report now, so that an unwritable folder is noticed before training.
   if (knows_run) report();
+}
+
+NodeLink Node::link_for_cluster() {
+  const auto sample_workers = [this] {
+    std::vector<WorkerSample> samples;
+    for (const auto& worker : workers_) samples.push_back(worker->meter.sample());
+    return samples;
+  };
+  return {.lacks_model = [this] { return state_->lacks_model(); },
+          .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
+          .workers = sample_workers,
+          .on_end = [this](auto& over, auto& log) { prepare_saving_alone(over, log); }};
+}
+
+void Node::prepare_saving_alone(const JobOver& over, const ProgressLog& log) {
+  // After other endings the job continues, has saved, or has a state that is not worth saving.
+  const ErrorCode code = code_of(over);
+  const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
+                              (code == ErrorCode::job_failed && !over.node_only_failure);
+  if (!has_lost_nodes || !checkpoints_ || !declared().exact_steps()) return;
+  Worker& worker = *workers_[0];
+  worker.steps->save_alone = [this, &worker, log] {
+    write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, log, worker.position,
+                           worker.files.program_state, *setup_.events);
+  };
 }
 
 // Refuses tables that cannot fit, before they are allocated.
@@ -320,7 +345,7 @@ void Node::serve(WorkerPort& port) {
 
 void Node::write_emergency_checkpoint(BlockedJob blocked) {
   if (!checkpoints_ || !state_->generation()) return;
-  // A model in the program's memory can be saved only by that program, which is waiting in a step.
+  // A model in the program's memory can be saved only by that program, when the job ends.
   if (declared().exact_steps() || declared().borrows_replicas()) return;
   // The workers are in the middle of their blocks. A resumed run would repeat these blocks, and
   // could not tell which of their pushes an exact table already has.

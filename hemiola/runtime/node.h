@@ -127,6 +127,8 @@ class Node {
   // Called when a worker has made its declarations (`failure` is null), or has failed.
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
+  NodeLink link_for_cluster();
+  void prepare_saving_alone(const JobOver& over, const ProgressLog& log);
   // Sets up memory_, and throws Error if the declared tables cannot fit in memory.
   void watch_memory();
   // Starts to use the run's folder on this machine, and sets folder_.

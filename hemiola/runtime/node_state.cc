@@ -149,6 +149,10 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   generation_->concluded = concluded_;
 }
 
+bool NodeState::awaits_model() const {
+  return lacks_model() || (steps_ && steps_->is_receiving_state);
+}
+
 bool NodeState::lacks_model() const {
   return steps_ ? !steps_->has_model : replicas_ && replicas_->lacks_model();
 }

@@ -66,6 +66,8 @@ class NodeState {
   // Whether this node has joined a running job and still waits for its own copy of the model. A
   // model in tables needs no such copy.
   bool lacks_model() const;
+  // Also true while a model that differs from the others' is being replaced.
+  bool awaits_model() const;
   // Whether the job's final results, such as the trained model, have been written, and if so
   // whether the job stopped early.
   // REQUIRES: no worker runs.

@@ -194,7 +194,7 @@ void Operations::discard_pass(WorkerGeneration& generation) {
 std::vector<double> Operations::run(const Call& call) {
   require_outside_blocks(call.name);
   std::optional<PassTotals> totals;
-  slot_.until_done([&](WorkerGeneration& generation) {
+  const auto attempt = [&](WorkerGeneration& generation) {
     if (totals) end_if_concluded(generation);
     if (!totals) totals = recorded(generation, call.name);
     if (!totals) {
@@ -211,6 +211,9 @@ std::vector<double> Operations::run(const Call& call) {
       }
     }
     rows_.refresh_replicas(generation);
+  };
+  slot_.until_done(attempt, [&] {
+    if (!totals && before_end) before_end();
   });
   position_.after_zero_copy = false;
   std::vector<double>& sums = totals->reduced;

@@ -142,6 +142,8 @@ class Operations {
 
   // Called by recorded() when it finds that the job has not completed the operation yet.
   WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};
+  // Called if the job ends while the program waits in run().
+  std::function<void()> before_end;
 
   // Values that run() sums in addition to those of the call. They carry the training loss when each
   // node trains its own copy of the model (local_steps.h). `own` returns this worker's values, and

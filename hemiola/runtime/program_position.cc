@@ -20,6 +20,13 @@ void require_intact(const Reader& in) {
 
 }  // namespace
 
+ProgressLog ProgramPosition::log_for_checkpoint(const ProgressLog& now) const {
+  ProgressLog log(now.pass(), now.last_pass_ended(), now.totals(), {});
+  for (const auto& [loop, restart] : now.restart_points()) log.add(restart);
+  for (const RestartPoint& restart : unsent_restart_points) log.add(restart);
+  return log;
+}
+
 uint64_t ProgramPosition::unsent_state_bytes() const {
   uint64_t bytes = 0;
   for (const RestartPoint& point : unsent_restart_points) bytes += point.state.size();

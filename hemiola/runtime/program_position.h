@@ -112,6 +112,9 @@ struct ProgramPosition {
   // becomes the epoch's loss until a step has a finite one, so that a diverged run does not show 0.
   void record_steps(uint64_t examples, uint64_t with_loss, double loss);
 
+  // `now` with `unsent_restart_points`, and without the blocks of the current pass.
+  ProgressLog log_for_checkpoint(const ProgressLog& now) const;
+
   // The size of the program's variables in `unsent_restart_points`.
   uint64_t unsent_state_bytes() const;
 

@@ -209,6 +209,7 @@ void RealNode::connect() {
   cluster.job_summary = shared_settings_text(config);
   const bool has_store = !place_.store_socket.empty() || config.has_external_store();
   cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
+  cluster.replacement_time = kShortestReplacementTime;
   cluster.loads_data_first = true;
   cluster.run = encode_run_identity(setup_.flags);
 
@@ -219,6 +220,9 @@ void RealNode::connect() {
   cluster_->reports_stop_request = !supervisor_;
   cluster_->on_blocked = [this](BlockedJob blocked) {
     node_->write_emergency_checkpoint(std::move(blocked));
+  };
+  cluster_->before_exit = [this](const JobOver& over) {
+    if (supervisor_) supervisor_->report(over);
   };
   core->add(StateMachineId::cluster, std::move(watched));
   core->add(StateMachineId::files,
@@ -364,6 +368,10 @@ void RealNode::on_ready(const std::exception* failure) {
                              scheme.staleness.bounded()};
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
+    if (const auto& steps = node_->declared().exact_steps()) {
+      // With Adam, a parameter has two further values.
+      for (const SummedTensor& tensor : steps->tensors) cluster_->state_values += 3 * tensor.size;
+    }
     const Description& description = node_->declared().description();
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),

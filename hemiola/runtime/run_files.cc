@@ -173,9 +173,7 @@ Checkpoints::Point RunFiles::checkpoint_point(WorkerGeneration& generation,
       .log =
           [this, &generation, with_blocks] {
             const ProgressLog now = generation.current_log().first;
-            ProgressLog log(now.pass(), now.last_pass_ended(), now.totals(), {});
-            for (const auto& [loop, restart] : now.restart_points()) log.add(restart);
-            for (const RestartPoint& restart : position_.unsent_restart_points) log.add(restart);
+            ProgressLog log = position_.log_for_checkpoint(now);
             for (const auto& [block, values] : now.done()) {
               if (with_blocks) log.add(log.pass(), {block, values});
             }
@@ -441,6 +439,7 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   gather_finite_model(generation);
   if (!has_only_replayed(generation)) generation.begin_new_work();
   if (early || needs_last_checkpoint(generation)) write_last_checkpoint(generation);
+  if (early && generation.place().nodes < config_.cluster.min_nodes) return;  // the job fails
 
   const auto records = position_.complete_records();
   const uint32_t saved_epoch = position_.counters.saved_epoch;

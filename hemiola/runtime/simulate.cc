@@ -97,7 +97,7 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
 void disable_failure_detection(ClusterOptions& cluster) {
   cluster.on_silence = OnSilence::wait;
   cluster.heartbeat = seconds(1000);
-  cluster.silence_warn = cluster.silence_limit = seconds(1e6);
+  cluster.silence_warn = cluster.silence_limit = cluster.hang_limit = seconds(1e6);
 }
 
 bool has_valid_numbers(const Simulation& simulation) {

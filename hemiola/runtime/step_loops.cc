@@ -69,6 +69,11 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
     require_outside_step("a collective operation");
     meet(generation);
   };
+  operations.before_end = save_before_end_ = [this] {
+    if (!save_alone || pending_ || steps_done() == 0) return;
+    position_.met_in_generation = 0;  // the state is of this position, not of the last operation
+    std::exchange(save_alone, nullptr)();
+  };
   operations.tally.own = [this] { return is_local() ? local_.tally() : std::vector<double>(); };
   operations.tally.apply = [this](std::span<const double> sums) {
     // A program that has left its loops with `break` is no longer in the epoch.
@@ -107,7 +112,7 @@ bool StepLoops::is_up_to_date() {
 }
 
 StateNote StepLoops::note_of_position() const {
-  steps::OpenStep open = node_->open;
+  steps::OpenStep open = steps_done() < node_->open.step ? node_->previous : node_->open;
   if (is_local()) open.step = steps_done();
   return {.model_digest = digest_of(model_),
           .pass = position_.pass,
@@ -313,7 +318,8 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
   operations_.require_outside_blocks("the next step");
   require_outside_step("the next step");
   if (const auto examples = local_.take_trained_examples()) {
-    slot_.try_once([&](WorkerGeneration& generation) { replicas_.step(generation, *examples); });
+    slot_.try_once([&](WorkerGeneration& generation) { replicas_.step(generation, *examples); },
+                   save_before_end_);
   }
   ++loop.index;
   return begin_step(loop);
@@ -410,7 +416,7 @@ std::optional<uint32_t> StepLoops::first_micro_batch(uint32_t count) {
 // The scheme is suspended in a new generation until the models have been averaged in a pause.
 void StepLoops::begin_local_step() {
   has_compared_model_ = true;  // from now on the models differ
-  slot_.until_done([&](WorkerGeneration& generation) {
+  const auto attempt = [&](WorkerGeneration& generation) {
     if (generation.was_concluded) operations_.conclude(generation, generation.log().concluded());
     if (pending_) load_pending_state(generation);
     steps::TakeShare take;
@@ -421,7 +427,8 @@ void StepLoops::begin_local_step() {
     local_.begin(take);
     generation.has_final_checkpoint = false;
     generation.node.first_pass.reset();
-  });
+  };
+  slot_.until_done(attempt, save_before_end_);
 }
 
 std::optional<uint32_t> StepLoops::next_local_micro_batch() {
@@ -442,7 +449,7 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
                             *computing_, steps_done() + 1));
   }
   if (is_local()) return next_local_micro_batch();
-  slot_.until_done([&](WorkerGeneration& generation) {
+  const auto attempt = [&](WorkerGeneration& generation) {
     steps::NextMicroBatch next;
     next.step = steps_done();
     if (meet(generation)) call_steps(generation, next);
@@ -457,7 +464,8 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
     generation.has_final_checkpoint = false;
     generation.node.first_pass.reset();  // the model is no longer the one that the job began with
     report_progress(generation);
-  });
+  };
+  slot_.until_done(attempt, save_before_end_);
   return computing_;
 }
 
@@ -484,13 +492,13 @@ bool StepLoops::contribute(const Contribution& contribution) {
   const uint32_t index = *std::exchange(computing_, std::nullopt);
   if (is_local()) {
     local_.add(contribution);
-    slot_.try_once([&](WorkerGeneration& generation) {
-      generation.cost_injector.step(contribution.examples);
-    });
+    slot_.try_once(
+        [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },
+        save_before_end_);
     return true;
   }
   bool is_charged = false, is_added = false;
-  slot_.until_done([&](WorkerGeneration& generation) {
+  const auto attempt = [&](WorkerGeneration& generation) {
     if (is_added) return;  // the node has already reported the micro-batch to the new leader
     if (!std::exchange(is_charged, true)) generation.cost_injector.step(contribution.examples);
     if (!meet(generation)) return;
@@ -502,7 +510,8 @@ bool StepLoops::contribute(const Contribution& contribution) {
     report.report = node_->add(index, micro_batches_, contribution);
     is_added = true;
     call_steps(generation, report);
-  });
+  };
+  slot_.until_done(attempt, save_before_end_);
   return is_added;
 }
 

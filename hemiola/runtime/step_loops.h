@@ -109,6 +109,9 @@ class StepLoops {
   bool is_up_to_date();
   bool is_local() const { return replicas_.are_in_use(); }
 
+  // Writes an emergency checkpoint. The node sets it before it closes the slot, if one is needed.
+  std::function<void()> save_alone;
+
  private:
   // A state that this process has yet to load.
   struct Pending {
@@ -164,6 +167,8 @@ class StepLoops {
   // The node's data for exact steps, such as its sums of gradients. It is set by fetch_state().
   steps::NodeSteps* node_ = nullptr;
 
+  // For the calls in which the state is consistent: no update of the model is half done.
+  std::function<void()> save_before_end_;
   std::optional<Pending> pending_;
   // False while the next meet() has to compare model_hash() with those of the other nodes, as in a
   // new process.

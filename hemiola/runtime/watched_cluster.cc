@@ -1,6 +1,10 @@
 #include "hemiola/runtime/watched_cluster.h"
 
+#include <cstdlib>
 #include <utility>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/launch/this_process.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -18,6 +22,9 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
   if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
     update_busy_allowance();
+    // A replacement would start as slowly as this process has, and get the state at 1 Gbit/s.
+    const double transfer = static_cast<double>(state_values * sizeof(float)) / 125e6;
+    set_replacement_time(std::max(kShortestReplacementTime, seconds(process_age() + transfer)));
   }
   if (const uint64_t bytes = restart_point_bytes_in(event); bytes > largest_restart_points_) {
     largest_restart_points_ = bytes;
@@ -50,6 +57,16 @@ void WatchedCluster::sample_waits(Instant now) {
   if (const auto share = communication_.observe(waited(), now)) {
     events_.emit(advise_on_communication(*share, sync_method));
   }
+}
+
+void WatchedCluster::report_stall(const std::string& line, Outbox&) {
+  events_.log(Level::warning, line);
+  request_stack_trace();
+}
+
+void WatchedCluster::abandon_program(const JobOver& over) {
+  before_exit(over);
+  std::_Exit(exit_status(over));
 }
 
 }  // namespace hemiola::runtime

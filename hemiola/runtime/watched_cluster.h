@@ -51,8 +51,13 @@ class WatchedCluster final : public ClusterStateMachine {
   // the job, such as Ctrl-C. The thread that receives signals must not emit it: a listener of
   // `events` could block that thread, and a second signal would then not end the process.
   bool reports_stop_request = false;
+  // The floats that a new node has to receive. It is set before the event Prepared.
+  uint64_t state_values = 0;
+  std::function<void(const JobOver&)> before_exit;  // of a process whose program hangs
 
  private:
+  void report_stall(const std::string& line, Outbox& out) override;
+  void abandon_program(const JobOver& over) override;
   void update_busy_allowance();
   void sample_waits(Instant now);
 

@@ -22,21 +22,21 @@ WorkerSlot::WorkerSlot(MeteredWorker& meter, std::function<void()> check,
 
 WorkerSlot::~WorkerSlot() = default;
 
-WorkerGeneration& WorkerSlot::wait_for_generation(std::unique_lock<std::mutex>& lock) {
+WorkerGeneration* WorkerSlot::wait_for_generation(std::unique_lock<std::mutex>& lock) {
   if (!fiber_) lock.lock();
   std::optional<MeteredWorker::Scope> pause;
   for (;;) {
-    if (closed_) throw *closed_;
+    if (closed_) return nullptr;
     if (WorkerGeneration* generation = offered_) {
       if (!std::exchange(has_had_generation_, true)) meter_.switch_to(record::Activity::computing);
-      return *generation;
+      return generation;
     }
     if (has_had_generation_ && !pause) pause.emplace(meter_, record::Activity::paused);
     fiber_ ? fiber_->yield() : changed_.wait(lock);
   }
 }
 
-bool WorkerSlot::try_once(const Attempt& attempt) {
+bool WorkerSlot::try_once(const Attempt& attempt, const std::function<void()>& before_end) {
   if (in_use_) return attempt(*in_use_), true;
   if (!used_) {
     check_();
@@ -47,7 +47,12 @@ bool WorkerSlot::try_once(const Attempt& attempt) {
   struct Use {
     WorkerGeneration*& in_use;
     ~Use() { in_use = nullptr; }
-  } use{in_use_ = &wait_for_generation(lock)};
+  } use{in_use_ = wait_for_generation(lock)};
+  if (!in_use_) {
+    if (lock) lock.unlock();
+    if (before_end) before_end();
+    throw *closed_;
+  }
   try {
     attempt(*in_use_);
   } catch (const JobEnded&) {

@@ -59,10 +59,11 @@ class WorkerSlot {
   // false if the generation ended during it. Once the job is over, it throws the Error that was
   // given to close(). If it is called from within an attempt, it just calls `attempt`, and an abort
   // ends the outer attempt too.
-  bool try_once(const Attempt& attempt);
+  // `before_end` is called before that Error is thrown.
+  bool try_once(const Attempt& attempt, const std::function<void()>& before_end = {});
   // Repeats the attempt in each generation until it completes.
-  void until_done(const Attempt& attempt) {
-    while (!try_once(attempt)) {
+  void until_done(const Attempt& attempt, const std::function<void()>& before_end = {}) {
+    while (!try_once(attempt, before_end)) {
     }
   }
   bool was_used() const { return used_; }        // the program has begun its first attempt
@@ -80,7 +81,7 @@ class WorkerSlot {
   void close(const Error& why);
 
  private:
-  WorkerGeneration& wait_for_generation(std::unique_lock<std::mutex>& lock);
+  WorkerGeneration* wait_for_generation(std::unique_lock<std::mutex>& lock);  // null once closed
 
   MeteredWorker& meter_;
   const std::function<void()> check_, before_first_attempt_;

@@ -36,6 +36,7 @@ struct NodeSteps {
 
   // The program has an up-to-date copy of the model, or will get it from `snapshot`.
   bool has_model = false;
+  bool is_receiving_state = false;
   // Kept until the program loads it.
   std::optional<Snapshot> snapshot;
 
@@ -43,6 +44,7 @@ struct NodeSteps {
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
   // Set while the accumulator has the whole result of the open step.
   std::optional<StepOutcome> uncommitted;
+  OpenStep previous;      // a program may still be in it
   StepOutcome committed;  // of the step before the open one
 
   // The remaining members are for local steps, which also use `has_model` and `snapshot`.

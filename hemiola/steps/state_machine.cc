@@ -10,6 +10,7 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
       self_(self),
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
       sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.accumulator) {
+  steps.is_receiving_state = false;
   if (self == kLeader) coordinator_.emplace(steps.options, members, std::move(cluster));
 }
 
@@ -82,6 +83,7 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       return require_well_formed(!state_request_->to.empty());
     case Kind::state_chunk:
       received_ = receiver_.on_chunk(message.from, message.body, out);
+      steps_.is_receiving_state = !received_;
       return;
     case Kind::state_chunk_received:
       require_well_formed(sender_.has_value());
@@ -100,6 +102,7 @@ void StepStateMachine::on_open_step(OpenStep open) {
     steps_.added.clear();
     steps_.uncommitted.reset();
   }
+  if (open.step > steps_.open.step) steps_.previous = std::move(steps_.open);
   steps_.open = std::move(open);
   assignment_.reset();
   knows_open_step_ = true;

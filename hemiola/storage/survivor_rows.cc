@@ -160,16 +160,23 @@ std::string merge_survivor_rows(const std::string& folder, const std::vector<std
                 newest->path);
   }
   manifest.averages = false;
+  return publish_checkpoint(folder, manifest, [&](const std::string& path) {
+    for (size_t t = 0; t < data.tables.size(); ++t) {
+      StoredTable& table = manifest.tables[t];
+      table.shards = {write_merged_shard(path, table.name, contents[t], survivor_files)};
+      table.names = write_names(path, data.tables[t]);
+    }
+  });
+}
+
+std::string publish_checkpoint(const std::string& folder, Manifest& manifest,
+                               const std::function<void(const std::string&)>& write_files) {
   manifest.sequence = next_sequence(folder);
   const std::string path = folder + "/" + checkpoint_name(manifest.sequence);
   if (const int error = disk().make_folder(path); error != 0) {
     throw DiskError("cannot make the folder " + path + ": " + error_text(error), error);
   }
-  for (size_t t = 0; t < data.tables.size(); ++t) {
-    StoredTable& table = manifest.tables[t];
-    table.shards = {write_merged_shard(path, table.name, contents[t], survivor_files)};
-    table.names = write_names(path, data.tables[t]);
-  }
+  write_files(path);
   if (const int error = disk().sync_folder(folder); error != 0) {
     throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
   }

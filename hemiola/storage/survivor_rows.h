@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <span>
 #include <string>
 #include <vector>
@@ -32,5 +33,10 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
 // folder has a checkpoint from later in training.
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data);
+
+// Adds a checkpoint that one process writes, and returns its path. `write_files` gets that path,
+// and lists its files in `manifest`.
+std::string publish_checkpoint(const std::string& folder, Manifest& manifest,
+                               const std::function<void(const std::string&)>& write_files);
 
 }  // namespace hemiola

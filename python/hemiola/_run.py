@@ -7,9 +7,11 @@ job's current epoch, and completed operations return their recorded results at o
 
 import collections
 import contextlib
+import faulthandler
 import math
 import os
 import re
+import signal
 import sys
 import traceback
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
@@ -112,6 +114,8 @@ class Run:
         self._result: Result | None = None
         self._was_leader = False
         _exit.end_with_script(self._end)
+        # The engine raises this signal when the program seems to hang. The handler needs no GIL.
+        faulthandler.register(signal.SIGRTMAX - 1, file=2)
 
     def __enter__(self) -> Self:
         return self

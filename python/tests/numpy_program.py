@@ -30,6 +30,11 @@ def hold_gil():
     ctypes.PyDLL(None).sleep(4)  # unlike CDLL, PyDLL does not release the GIL
 
 
+def hang():
+    Path("hanging").touch()
+    ctypes.PyDLL(None).sleep(10**6)
+
+
 def stop_with_helper():
     """Signals reach a node's whole process group, and a forked helper must survive SIGTERM."""
     context = multiprocessing.get_context("fork")
@@ -53,7 +58,8 @@ def throw(error):
 
 FAULTS = {"kill": lambda: os.kill(os.getpid(), signal.SIGKILL), "term": stop_with_helper,
           "gil": hold_gil, "wait": wait_for_test, "raise": lambda: throw(KeyError("planted")),
-          "memory": lambda: bytearray(1 << 60), "exit": lambda: sys.exit(1)}
+          "memory": lambda: bytearray(1 << 60), "exit": lambda: sys.exit(1),
+          "hang": hang}
 
 
 def train(faults=(), **options):

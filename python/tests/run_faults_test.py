@@ -118,3 +118,26 @@ def test_a_node_that_was_removed_while_frozen_ends_without_a_traceback():
     os.kill(int(Path("frozen").read_text()), signal.SIGCONT)
     assert job.wait() == 0 and "Traceback" not in job.output
     assert Path("ended").read_text() == "removed 75"
+
+
+def test_a_hung_node_shows_its_stack_and_is_removed(solo):
+    job = Job(PROGRAM, "0:5:hang", nodes=2, options=["cluster.hang_limit_s=3"])
+    assert job.wait() == 0 and results()[1] == solo
+    assert re.search(r'numpy_program.py", line \d+ in hang', job.output)
+
+
+def test_a_stop_does_not_wait_for_a_hung_node(solo):
+    job = Job(PROGRAM, "1:5:hang", nodes=3)
+    job.wait_until(Path("hanging").exists)
+    job.signal(signal.SIGTERM)
+    assert job.wait() == 130 and job.events("checkpoint_saved")
+    assert Job(PROGRAM, env={"RESUME": "runs/numpy_program/1"}).wait() == 0
+    assert results() == {0: solo}
+
+
+@pytest.mark.parametrize("setting", ["cluster.min_nodes=3", "cluster.on_loss=end"])
+def test_a_job_that_cannot_continue_without_a_node_saves_first(solo, setting):
+    job = Job(PROGRAM, "0:10:kill", nodes=3, options=[setting])
+    assert job.wait() == 75 and job.events("checkpoint_saved")
+    assert Job(PROGRAM, env={"RESUME": "runs/numpy_program/1"}).wait() == 0
+    assert results() == {0: solo}

@@ -83,7 +83,7 @@ def test_a_frozen_node_is_dropped_and_learns_of_it_when_it_resumes(hemiola):
         before, frozen_at = hemiola.epochs_done(), time.monotonic()
         hemiola.wait_for_nodes(run, nodes=2, nodes_lost=1)
         wait_until(lambda: hemiola.epochs_done() >= before + 2)
-        assert time.monotonic() - frozen_at < time_limit(8)  # 2 s of silence, then two epochs
+        assert time.monotonic() - frozen_at < time_limit(11)  # 5 s of silence, then two epochs
         os.kill(frozen, signal.SIGCONT)
         stderr, _ = finish(hemiola, run)
         assert "node 1 has been silent for" in stderr, stderr

@@ -7,9 +7,11 @@
 #include <list>
 
 #include "hemiola/cluster/progress_log.h"
+#include "hemiola/core/random.h"
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "tests/steps/training.h"
+#include "tests/support/seeds.h"
 
 namespace hemiola::test {
 namespace {
@@ -93,6 +95,125 @@ TEST_F(ExactCheckpoints, A_job_resumes_in_mid_epoch_from_a_checkpoint_requested_
   expect_same_as_one_worker(resumed, {});
   EXPECT_EQ(resumed.seen.front().hashes.count("step 6"), 0u);
   EXPECT_EQ(resumed.seen.front().hashes.count("step 8"), 1u);
+}
+
+// Draws jobs of exact or local steps in which one node gets into trouble after a random step.
+struct TroubledJob {
+  explicit TroubledJob(uint64_t seed) : random(seed) {
+    config.seed = seed;
+    config.folder = folder.path("run");
+    config.writes_files = config.simulation.checkpoints = true;
+    config.stop = stop.get_token();
+    config.scheme = std::array{"", "", "gossip", "diloco(2)", "local(2)"}[seed % 5];
+  }
+
+  Job run(const std::function<void(hemiola::Run&)>& trouble) {
+    const auto victim = static_cast<int>(random.below(static_cast<uint64_t>(config.nodes)));
+    return run_job(config, {.scheme = config.scheme,
+                            .after_step = [&](hemiola::Run& run, uint64_t steps, float&) {
+                              if (run.id() == victim && steps == step) trouble(run);
+                            }});
+  }
+
+  void expect_to_resume_near_the_trouble() {
+    config.resume = config.folder;
+    config.settings.clear();
+    config.stop = {};
+    config.nodes = 1 + static_cast<int>(random.below(3));
+    const Job resumed = run_job(config, {.scheme = config.scheme});
+    ASSERT_EQ(resumed.error, std::nullopt);
+    if (!config.scheme.empty()) {
+      EXPECT_LT(resumed.seen.front().last_error, 37 / 2.0);  // half that of the untrained model
+      return;
+    }
+    expect_same_as_one_worker(resumed, {});
+    EXPECT_FALSE(resumed.seen.front().hashes.contains("step " + std::to_string(step - 1)));
+  }
+
+  Random random;
+  const uint64_t step = 3 + random.below(7);
+  TempFolder folder;
+  std::stop_source stop;
+  Config config = quiet_job(2 + static_cast<int>(random.below(3)));
+};
+
+// Takes 100 s, which is far above the limits in these tests.
+void hang(hemiola::Run& run) {
+  for (int second = 0; second < 100; ++second) run.spend(1);
+}
+
+TEST(TroubledJobs, A_job_that_cannot_continue_saves_first) {
+  for (const uint64_t seed : seeds(10, 200)) {
+    SCOPED_TRACE(replay(seed));
+    TroubledJob job(seed);
+    job.config.settings = {seed % 2 ? "cluster.on_loss=end"
+                                    : "cluster.min_nodes=" + std::to_string(job.config.nodes)};
+    const auto fail = [](hemiola::Run& run) {
+      run.spend(1);
+      throw std::domain_error("planted");
+    };
+    EXPECT_THROW(job.run(fail), std::domain_error);
+    job.expect_to_resume_near_the_trouble();
+  }
+}
+
+TEST(TroubledJobs, A_hung_node_and_no_other_is_removed_at_the_limit_and_not_before) {
+  for (const uint64_t seed : seeds(10, 100)) {
+    SCOPED_TRACE(replay(seed));
+    for (const bool reaches_limit : {true, false}) {
+      TroubledJob job(seed);
+      if (reaches_limit) job.config.settings = {"cluster.hang_limit_s=20"};
+      const Job done = job.run(hang);
+      ASSERT_EQ(done.error, std::nullopt);
+      int finished = 0;
+      for (const Observations& seen : done.seen) {
+        finished += seen.hashes.contains("the end");
+        EXPECT_EQ(job.config.scheme.empty() ? first_difference(seen, train_alone({})) : "", "");
+      }
+      EXPECT_EQ(finished, job.config.nodes - reaches_limit);
+    }
+  }
+}
+
+TEST(TroubledJobs, A_stop_does_not_wait_for_a_hung_node) {
+  for (const uint64_t seed : seeds(10, 100)) {
+    SCOPED_TRACE(replay(seed));
+    TroubledJob job(seed);
+    const Job stopped = job.run([&](hemiola::Run& run) {
+      job.stop.request_stop();
+      hang(run);
+      ADD_FAILURE() << "the job has waited";
+    });
+    ASSERT_EQ(stopped.error, ErrorCode::interrupted);
+    job.expect_to_resume_near_the_trouble();
+  }
+}
+
+TEST_F(ExactCheckpoints, A_stop_abandons_a_slow_transfer_of_the_state) {
+  std::stop_source stop;
+  Config config = job(3, false);
+  config.stop = stop.get_token();
+  config.simulation.bytes_per_second = 1e7;
+  config.simulation.kills = {{2, 1}};
+  config.simulation.restarts = {{2, 2}};
+  const std::vector<std::byte> state(50 << 20);
+  const auto save = [&] {
+    stop.request_stop();
+    return std::vector{std::span(state)};
+  };
+  const Job stopped = run_job(config, [&](hemiola::Run& run, Observations&) {
+    ExactSteps exact = run.exact_steps({.tensors = {{"w", 1}},
+                                        .save = save,
+                                        .load = [](auto) { ADD_FAILURE() << "it has arrived"; },
+                                        .hash = [] { return uint64_t{0}; }});
+    for ([[maybe_unused]] const auto step : exact.steps(1000)) {
+      for ([[maybe_unused]] const auto index : exact.micro_batches(3)) {
+        exact.contribute({.tensors = {{}}, .examples = 100});
+      }
+    }
+  });
+  EXPECT_EQ(stopped.error, ErrorCode::interrupted);
+  EXPECT_FALSE(std::filesystem::is_empty(config.folder + "/checkpoints"));
 }
 
 TEST_F(ExactCheckpoints, A_finished_job_continues_with_more_epochs) {

@@ -134,7 +134,13 @@ class Trainer {
     update(own_gradient_);
     model_.learning_rate *= 0.99F;
     observe(fmt::format("step {}", step), std::bit_cast<uint32_t>(model_.learning_rate));
+    after_step();
     if (step % 7 == 0) run_.sum(1);  // an operation that does not average
+  }
+
+  void after_step() {
+    if (!training_.after_step || !exact_.is_up_to_date()) return;
+    training_.after_step(run_, exact_.steps_done(), model_.weights[0]);
   }
 
   void take_step() {
@@ -151,8 +157,7 @@ class Trainer {
     update(exact_.result(kDense));
     const auto rare = exact_.result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
-    if (training_.after_step && exact_.is_up_to_date())
-      training_.after_step(run_, step + 1, model_.weights[0]);
+    after_step();
     observe(fmt::format("step {}", step), hash_bytes(bytes()));
   }
 
