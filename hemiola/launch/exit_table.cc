@@ -7,6 +7,14 @@
 
 namespace hemiola {
 
+void add_end(std::vector<NodeEnd>& ends, const NodeEnd& end) {
+  if (std::ranges::count(ends, end.node, &NodeEnd::node) == kMaxEndsPerNode) {
+    const auto first = std::ranges::find(ends, end.node, &NodeEnd::node);
+    ends.erase(std::ranges::find(first + 1, ends.end(), end.node, &NodeEnd::node));
+  }
+  ends.push_back(end);
+}
+
 std::string exit_table(std::vector<NodeEnd> ends) {
   std::stable_sort(ends.begin(), ends.end(), [](const NodeEnd& a, const NodeEnd& b) {
     return a.node != b.node ? a.node < b.node : a.after < b.after;

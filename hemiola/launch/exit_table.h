@@ -17,6 +17,10 @@ struct NodeEnd {
   uint32_t restarts = 0;  // the number of earlier processes of this node
 };
 
+// Keeps only the first end and the latest ones of each node, which may be restarted without limit.
+inline constexpr long kMaxEndsPerNode = 5;
+void add_end(std::vector<NodeEnd>& ends, const NodeEnd& end);
+
 // A header line and one line per process, sorted by node and then by time.
 std::string exit_table(std::vector<NodeEnd> ends);
 

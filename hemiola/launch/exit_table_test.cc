@@ -15,5 +15,13 @@ TEST(ExitTable, The_table_has_one_line_per_process_ordered_by_node_and_time) {
             "  10    7        b.example  3.0 s   0         left\n");
 }
 
+TEST(ExitTable, The_first_and_the_latest_ends_of_a_node_are_kept) {
+  std::vector<NodeEnd> ends;
+  for (int process = 0; process < 100; ++process) add_end(ends, {.node = 1, .process = process});
+  EXPECT_EQ(std::ssize(ends), kMaxEndsPerNode);
+  EXPECT_EQ(ends.front().process, 0);
+  EXPECT_EQ(ends.back().process, 99);
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/launch/job_result.h"
+#include "hemiola/launch/this_process.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/run_files.h"
 

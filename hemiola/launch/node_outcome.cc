@@ -1,10 +1,10 @@
 #include "hemiola/launch/node_outcome.h"
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/core/wire.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/net/leave_requests.h"
 
@@ -13,16 +13,24 @@ namespace {
 
 constexpr char kOutcomeMessage = 'r';
 constexpr char kCheckpointMessage = 'c';
+constexpr char kLastWorkMessage = 'w';
 constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
-constexpr size_t kCheckpointHeaderBytes = 1 + sizeof(uint32_t);
+constexpr size_t kSizedHeaderBytes = 1 + sizeof(uint32_t);
 // Less than a socket's buffer, so that reporting never blocks.
 constexpr size_t kMaxReasonBytes = 1 << 15;
 
-// Wrapper code kFirstWrapperCode + i stands for status i of this list.
-constexpr std::array kWrappedStatuses = {kFailedStatus, kDoneStatus,   kStoppedEarlyStatus,
-                                         kLeftStatus,   kFencedStatus, kNodeOnlyFailureStatus,
-                                         kRetryStatus};
-constexpr int kJobOverWrapperCode = kFirstWrapperCode + static_cast<int>(kWrappedStatuses.size());
+std::string sized_message(char kind, std::string_view content) {
+  const auto size = static_cast<uint32_t>(content.size());
+  std::string message = {kind};
+  return message.append(reinterpret_cast<const char*>(&size), sizeof size).append(content);
+}
+
+LastWork decode_last_work(const Bytes& bytes) {
+  Reader r(bytes);
+  LastWork work{.epoch_loops = r.get<uint32_t>()};
+  while (r.ok() && !r.finished()) work.items.push_back({r.get_text(), r.get_text()});
+  return r.ok() ? work : LastWork{};
+}
 
 }  // namespace
 
@@ -49,17 +57,22 @@ std::string encode_outcome(const NodeOutcome& outcome) {
 std::string encode_checkpoint_report(const ResumeFlags& checkpoint) {
   Flags flags;
   flags.resume = checkpoint;
-  const std::string description = encode_run_identity(flags);
-  const auto size = static_cast<uint32_t>(description.size());
-  std::string message = {kCheckpointMessage};
-  return message.append(reinterpret_cast<const char*>(&size), sizeof size).append(description);
+  return sized_message(kCheckpointMessage, encode_run_identity(flags));
+}
+
+std::string encode_last_work(const LastWork& work) {
+  Writer w;
+  w.put(work.epoch_loops);
+  for (const WorkItem& item : work.items) w.put_text(item.name).put_text(item.detail);
+  const Bytes bytes = std::move(w).take();
+  return sized_message(kLastWorkMessage,
+                       {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
 }
 
 void NodeReports::append(std::string_view bytes) {
-  if (outcome_) return;
   unparsed_ += bytes;
   size_t parsed = 0;
-  while (parsed < unparsed_.size() && !outcome_) {
+  while (parsed < unparsed_.size()) {
     const size_t length = parse_message(std::string_view(unparsed_).substr(parsed));
     if (length == 0) break;
     parsed += length;
@@ -69,40 +82,29 @@ void NodeReports::append(std::string_view bytes) {
 
 size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
-  if (kind != kOutcomeMessage && kind != kCheckpointMessage) {
-    joined_ = joined_ || kind == kJoinedMessage;
-    finishing_ = finishing_ || kind == net::LeaveRequests::kFinishing;
+  if (kind != kOutcomeMessage && kind != kCheckpointMessage && kind != kLastWorkMessage) {
+    if (kind == kJoinedMessage) report_.joined = true;
+    if (kind == kAdvancedMessage) report_.advanced = true;
+    if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
     return 1;
   }
   // Both headers end with the size of the rest.
-  const size_t header = kind == kOutcomeMessage ? kOutcomeHeaderBytes : kCheckpointHeaderBytes;
+  const size_t header = kind == kOutcomeMessage ? kOutcomeHeaderBytes : kSizedHeaderBytes;
   uint32_t size = 0;
   if (bytes.size() < header) return 0;
   std::memcpy(&size, &bytes[header - sizeof size], sizeof size);
   if (bytes.size() - header < size) return 0;
   const std::string content(bytes.substr(header, size));
   if (kind == kOutcomeMessage) {
-    outcome_ = NodeOutcome{static_cast<uint8_t>(bytes[1]),
-                           std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode), content};
+    const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);
+    if (!report_.outcome) report_.outcome = {static_cast<uint8_t>(bytes[1]), code, content};
+    report_.finishing = true;
+  } else if (kind == kLastWorkMessage) {
+    report_.last_work = decode_last_work(Bytes::copy_of(content));
   } else if (Flags flags; decode_run_identity(content, flags)) {
     checkpoint_ = flags.resume;
   }
   return header + size;
-}
-
-int wrapper_code_of(const NodeOutcome& outcome) {
-  if (outcome.code == ErrorCode::job_over && outcome.status != kDoneStatus) {
-    return kJobOverWrapperCode;
-  }
-  const auto found = std::ranges::find(kWrappedStatuses, outcome.status);
-  if (found == kWrappedStatuses.end()) return kFirstWrapperCode;
-  return kFirstWrapperCode + static_cast<int>(found - kWrappedStatuses.begin());
-}
-
-std::optional<NodeOutcome> outcome_of_wrapper_code(int code) {
-  if (code == kJobOverWrapperCode) return NodeOutcome{kFailedStatus, ErrorCode::job_over, ""};
-  if (code < kFirstWrapperCode || code > kJobOverWrapperCode) return std::nullopt;
-  return NodeOutcome{.status = kWrappedStatuses[static_cast<size_t>(code - kFirstWrapperCode)]};
 }
 
 }  // namespace hemiola

@@ -2,12 +2,14 @@
 // because a user's program has exit codes of its own and may keep running long after the job.
 //
 //   'j'                          it joins the job, and must later report an outcome
+//   'a'                          it has advanced the job for the first time
 //   'c' size checkpoint          it has completed a checkpoint (ResumeFlags); only sent over ssh
 //   'f'                          the job has ended on this node, which is writing its results
 //   'r' status code size reason  its NodeOutcome; `status` and `code` take one byte each
+//   'w' size work                its LastWork, which its parent adds after its end
 //
-// `size` is the length of the rest, in four bytes. Over ssh, the wrapper (remote_link.h) receives
-// these messages, and passes the outcome on as an exit code from a reserved range.
+// `size` is the length of the rest, in four bytes. Over ssh, the wrapper (remote_link.h) relays
+// these messages.
 #pragma once
 
 #include <exception>
@@ -15,6 +17,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "hemiola/config/flags.h"
 #include "hemiola/core/exit_status.h"
@@ -23,6 +26,7 @@
 namespace hemiola {
 
 inline constexpr char kJoinedMessage = 'j';
+inline constexpr char kAdvancedMessage = 'a';
 
 struct NodeOutcome {
   // A value of exit_status_for_launcher() in core/exit_status.h.
@@ -31,21 +35,39 @@ struct NodeOutcome {
   std::string reason;                      // of a failure; it is printed, but never interpreted
 };
 
+// Work that another node repeats if this one fails, such as a micro-batch or a block.
+struct WorkItem {
+  std::string name;  // identifies it
+  std::string detail;
+};
+
+// What the workers of a process were doing when it ended (work_notes.h).
+struct LastWork {
+  std::vector<WorkItem> items = {};
+  uint32_t epoch_loops = 0;  // that it had run to their end; 0 if it has taken steps since
+};
+
+// All that a node has reported so far.
+struct NodeReport {
+  bool joined = false, advanced = false;
+  bool finishing = false;                   // an outcome implies it
+  std::optional<NodeOutcome> outcome = {};  // only the first counts
+  LastWork last_work = {};
+};
+
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
 std::string encode_outcome(const NodeOutcome& outcome);
 std::string encode_checkpoint_report(const ResumeFlags& checkpoint);
+std::string encode_last_work(const LastWork& work);
 
-// All that a node has reported so far. Its messages may arrive in arbitrary fragments.
+// Reads a node's messages, which may arrive in arbitrary fragments.
 class NodeReports {
  public:
   void append(std::string_view bytes);
 
-  bool joined() const { return joined_; }
-  bool finishing() const { return finishing_ || outcome_; }
-  // Only the first outcome counts.
-  const std::optional<NodeOutcome>& outcome() const { return outcome_; }
+  const NodeReport& so_far() const { return report_; }
   // The newest checkpoint that was reported since the last call.
   std::optional<ResumeFlags> take_checkpoint() { return std::exchange(checkpoint_, {}); }
 
@@ -55,19 +77,7 @@ class NodeReports {
 
   std::string unparsed_;
   std::optional<ResumeFlags> checkpoint_;
-  bool joined_ = false;
-  bool finishing_ = false;
-  std::optional<NodeOutcome> outcome_;
+  NodeReport report_;
 };
-
-// The remote wrapper's exit codes from this value up to 254 are reserved for outcomes.
-inline constexpr int kFirstWrapperCode = 240;
-// ssh exits with this code if its connection fails or a signal has ended the remote program. So
-// does the wrapper if its node was killed (NodeProcess::killed()).
-inline constexpr int kLostOverSsh = 255;
-
-// These keep the status, but drop the reason and every ErrorCode except job_over.
-int wrapper_code_of(const NodeOutcome& outcome);
-std::optional<NodeOutcome> outcome_of_wrapper_code(int code);
 
 }  // namespace hemiola

@@ -9,16 +9,16 @@ TEST(NodeReports, Messages_may_arrive_byte_by_byte_and_only_the_first_outcome_co
   const std::string first = encode_outcome({kStoppedEarlyStatus, ErrorCode::cut_off, "r, j and f"});
   NodeReports reports;
   reports.append("j");
-  EXPECT_TRUE(reports.joined());
+  EXPECT_TRUE(reports.so_far().joined);
   for (const char& byte : first) {
-    EXPECT_FALSE(reports.finishing());
+    EXPECT_FALSE(reports.so_far().finishing);
     reports.append({&byte, 1});
   }
   reports.append(encode_outcome({}));
-  ASSERT_TRUE(reports.outcome());
-  EXPECT_EQ(reports.outcome()->status, kStoppedEarlyStatus);
-  EXPECT_EQ(reports.outcome()->code, ErrorCode::cut_off);
-  EXPECT_EQ(reports.outcome()->reason, "r, j and f");
+  ASSERT_TRUE(reports.so_far().outcome);
+  EXPECT_EQ(reports.so_far().outcome->status, kStoppedEarlyStatus);
+  EXPECT_EQ(reports.so_far().outcome->code, ErrorCode::cut_off);
+  EXPECT_EQ(reports.so_far().outcome->reason, "r, j and f");
 }
 
 TEST(NodeReports, The_newest_checkpoint_is_taken_once_and_its_bytes_are_no_other_messages) {
@@ -26,18 +26,16 @@ TEST(NodeReports, The_newest_checkpoint_is_taken_once_and_its_bytes_are_no_other
                                encode_checkpoint_report({.path = "jfr/c", .number = 2});
   NodeReports reports;
   for (const char& byte : messages) reports.append({&byte, 1});
-  EXPECT_FALSE(reports.joined() || reports.finishing());
+  EXPECT_FALSE(reports.so_far().joined || reports.so_far().finishing);
   EXPECT_EQ(reports.take_checkpoint().value().path, "jfr/c");
   EXPECT_FALSE(reports.take_checkpoint());
 }
 
-TEST(NodeOutcome, Every_status_survives_the_exit_code_of_the_remote_wrapper) {
-  for (const int status : {kDoneStatus, kFailedStatus, kRetryStatus, kStoppedEarlyStatus,
-                           kFencedStatus, kLeftStatus, kNodeOnlyFailureStatus}) {
-    EXPECT_EQ(outcome_of_wrapper_code(wrapper_code_of({.status = status})).value().status, status);
-    EXPECT_FALSE(outcome_of_wrapper_code(status));
-  }
-  EXPECT_FALSE(outcome_of_wrapper_code(kLostOverSsh));
+TEST(NodeReports, The_last_work_may_follow_the_outcome) {
+  NodeReports reports;
+  reports.append(encode_outcome({}) + encode_last_work({{{"one", ""}, {"two", "detail"}}, 3}));
+  EXPECT_EQ(reports.so_far().last_work.items.at(1).detail, "detail");
+  EXPECT_EQ(reports.so_far().last_work.epoch_loops, 3u);
 }
 
 TEST(NodeOutcome, An_error_says_whether_another_attempt_may_succeed) {

@@ -10,7 +10,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -94,12 +93,13 @@ net::Fd intercept_stop_signals() {
 }
 
 NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& command)
-    : node_(startup.place.self.value),
-      instance_(startup.place.instance),
-      joined_later_(startup.place.joins_later),
-      user_program_(startup.user_program),
-      remote_(!command.host.empty()),
-      host_(remote_ ? command.host : "here") {
+    : state_{.node = startup.place.self.value,
+             .instance = startup.place.instance,
+             .host = command.host,
+             .user_program = startup.user_program,
+             .joins_later = startup.place.joins_later,
+             .precedes_job = startup.place.precedes_job} {
+  if (!is_remote()) notes_.emplace();
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
   control_ = net::Fd(ends[0]);
@@ -110,16 +110,16 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
   const auto size = static_cast<uint32_t>(bytes.size());
   send_on_control(control_.get(), &size, sizeof size);
   const pid_t parent = ::getpid();
-  pid_ = ::fork();
-  if (pid_ < 0 && errno == EAGAIN) {
+  state_.pid = ::fork();
+  if (state_.pid < 0 && errno == EAGAIN) {
     throw Error("cannot start a node: there are too many processes; raise `ulimit -u`");
   }
-  if (pid_ < 0) throw_errno("start a node");
-  if (pid_ == 0) exec_in_child(child_end.get(), parent, startup, command);
-  if (has_own_group()) ::setpgid(pid_, pid_);  // the child does it too, but may not have run yet
-  running_ = may_report_ = true;
-  start_time_ = end_time_ = Clock::now();
-  pidfd_ = net::Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
+  if (state_.pid < 0) throw_errno("start a node");
+  if (state_.pid == 0) exec_in_child(child_end.get(), parent, startup, command);
+  if (has_own_group())
+    ::setpgid(state_.pid, state_.pid);  // the child does it too, but may not have run yet
+  state_.running = may_report_ = true;
+  pidfd_ = net::Fd(static_cast<int>(::syscall(SYS_pidfd_open, state_.pid, 0)));
   if (!pidfd_) {
     const int error = errno;
     kill();
@@ -129,7 +129,7 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
   child_end.reset();
   // If this fails, the process has already ended, and reap() will notice.
   send_on_control(control_.get(), bytes.data(), bytes.size());
-  if (remote_) link_.emplace(RemoteLink::End::supervisor, control_.get(), control_.get());
+  if (is_remote()) link_.emplace(RemoteLink::End::supervisor, control_.get(), control_.get());
 }
 
 // The child is killed when the supervisor ends; a remote wrapper then sees its input close. The ssh
@@ -138,7 +138,7 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
                                 const NodeCommand& command) const {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(1);
-  if (remote_) {
+  if (is_remote()) {
     ::dup2(control, STDIN_FILENO);
     ::dup2(control, STDOUT_FILENO);
     exec_words(ssh_words(command));
@@ -147,10 +147,12 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
   if (command.output >= 0) ::dup2(command.output, STDOUT_FILENO);
   ::fcntl(control, F_SETFD, 0);
   ::setenv(kControlFdVariable, std::to_string(control).c_str(), 1);
+  ::fcntl(notes_->fd(), F_SETFD, 0);
+  ::setenv(kWorkNotesVariable, std::to_string(notes_->fd()).c_str(), 1);
   for (const auto& [name, value] : startup.environment) ::setenv(name.c_str(), value.c_str(), 1);
-  if (user_program_) prepare_user_program();
+  if (state_.user_program) prepare_user_program();
   exec_words(command.words);
-  if (node_ == 0) {
+  if (state_.node == 0) {
     const char* error = std::strerror(errno);
     std::fprintf(stderr, "hemiola: cannot start %s: %s\n", command.words[0].c_str(), error);
   }
@@ -162,10 +164,7 @@ void NodeProcess::read_link() {
     for (const LinkFrame& frame : link_->receive()) {
       if (frame.kind == LinkFrame::Kind::output) output_ += frame.payload;
       if (frame.kind == LinkFrame::Kind::events) events_ += frame.payload;
-      if (frame.kind == LinkFrame::Kind::checkpoint) reports_.append(frame.payload);
-      if (frame.kind == LinkFrame::Kind::error_code && !frame.payload.empty()) {
-        relayed_code_ = std::min(static_cast<ErrorCode>(frame.payload[0]), kLastErrorCode);
-      }
+      if (frame.kind == LinkFrame::Kind::reports) reports_.append(frame.payload);
       if (frame.kind == LinkFrame::Kind::heartbeat) stopped_remotely_ = !frame.payload.empty();
       if (auto proposal = proposal_of(frame)) proposals_.push_back(std::move(*proposal));
     }
@@ -188,130 +187,79 @@ void NodeProcess::read_reports() {
     const ssize_t n = ::recv(control_.get(), bytes, sizeof bytes, MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
     may_report_ = n > 0;
-    if (n > 0) reports_.append({bytes, static_cast<size_t>(n)});
+    if (n > 0) add_reports({bytes, static_cast<size_t>(n)});
   }
 }
 
+void NodeProcess::add_reports(std::string_view bytes) {
+  reports_.append(bytes);
+  report_bytes_ += bytes;
+}
+
+ProcessState NodeProcess::state() const {
+  ProcessState state = state_;
+  state.report = reports_.so_far();
+  state.suspended = stopped();
+  return state;
+}
+
 bool NodeProcess::reap() {
-  if (!running_ || ::waitpid(pid_, &wait_status_, WNOHANG) != pid_) return false;
-  record_end();
+  int wait_status = 0;
+  if (!state_.running || ::waitpid(state_.pid, &wait_status, WNOHANG) != state_.pid) return false;
+  record_end(wait_status);
   return true;
 }
 
-void NodeProcess::record_end() {
-  running_ = false;
-  end_time_ = Clock::now();
-  if (has_own_group()) ::kill(-pid_, SIGKILL);  // whatever a script has left running
+void NodeProcess::record_end(int wait_status) {
+  state_.running = false;
+  state_.signal = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
+  state_.exit_code = state_.signal != 0 ? 128 + state_.signal : WEXITSTATUS(wait_status);
+  if (has_own_group()) ::kill(-state_.pid, SIGKILL);  // whatever a script has left running
   read_reports();
   may_report_ = false;
   link_.reset();
   proposals_.clear();
   control_.reset();  // if only the ssh client has ended, this tells the remote wrapper to end too
   pidfd_.reset();
-  if (!remote_) return;
-  if (const auto wrapped = outcome_of_wrapper_code(exit_code())) {
-    reports_.append(encode_outcome(*wrapped));
-  }
+  // A stand-in, as on Ray, has no notes, and may have relayed those of the real node.
+  const LastWork work = notes_ ? notes_->read() : LastWork{};
+  if (!work.items.empty() || work.epoch_loops > 0) add_reports(encode_last_work(work));
 }
 
 bool NodeProcess::stopped() const {
   if (link_ && (stopped_remotely_ || link_->silent())) return true;
   siginfo_t info{};
   const int how = WSTOPPED | WNOHANG | WNOWAIT;
-  return running_ && ::waitid(P_PID, static_cast<id_t>(pid_), &info, how) == 0 && info.si_pid != 0;
+  return state_.running && ::waitid(P_PID, static_cast<id_t>(state_.pid), &info, how) == 0 &&
+         info.si_pid != 0;
 }
 
 void NodeProcess::request(Request request) {
   if (link_) return link_->send({LinkFrame::Kind::request, {static_cast<char>(request)}});
-  if (running_) send_on_control(control_.get(), &request, sizeof request);
+  if (state_.running) send_on_control(control_.get(), &request, sizeof request);
 }
 
 void NodeProcess::send_signal(int signal) {
-  if (!running_) return;
-  if (!has_own_group() || ::kill(-pid_, signal) != 0) ::kill(pid_, signal);
+  if (!state_.running) return;
+  if (!has_own_group() || ::kill(-state_.pid, signal) != 0) ::kill(state_.pid, signal);
 }
 
 void NodeProcess::interrupt(int signal) {
-  if (!running_) return;
+  if (!state_.running) return;
   request(Request::end_job);
   read_reports();
-  if (!user_program_ || (joined() && !outcome())) return;
-  got_signal_ = true;
-  if (!remote_) send_signal(signal);
+  if (!state_.user_program || (reports_.so_far().joined && !reports_.so_far().outcome)) return;
+  state_.got_signal = true;
+  if (!is_remote()) send_signal(signal);
 }
 
 void NodeProcess::kill() {
-  if (!running_) return;
-  killed_by_supervisor_ = true;
-  ::kill(pid_, SIGKILL);
-  ::waitpid(pid_, &wait_status_, 0);
-  record_end();
-}
-
-int NodeProcess::exit_code() const {
-  return WIFSIGNALED(wait_status_) ? 128 + WTERMSIG(wait_status_) : WEXITSTATUS(wait_status_);
-}
-
-bool NodeProcess::killed() const {
-  if (remote_) return WIFSIGNALED(wait_status_) || exit_code() == kLostOverSsh;
-  if (!user_program_) return WIFSIGNALED(wait_status_);
-  // These are also the exit codes of a shell whose command was killed.
-  return !outcome() && (exit_code() == 128 + SIGKILL || exit_code() == 128 + SIGTERM);
-}
-
-bool NodeProcess::exit_status_decides() const {
-  if (!outcome()) return true;
-  const bool did_the_job = outcome()->status == kDoneStatus && !reported(ErrorCode::job_over);
-  return did_the_job && !remote_ && exit_code() != 0;
-}
-
-bool NodeProcess::succeeded_without_job() const {
-  return !outcome() && !joined() && exit_code() == 0;
-}
-
-int NodeProcess::status() const {
-  if (killed()) return -1;
-  if (!exit_status_decides()) return outcome()->status;
-  if (!user_program_ && !remote_ && !outcome()) return exit_code();
-  return succeeded_without_job() ? kDoneStatus : kFailedStatus;
-}
-
-ErrorCode NodeProcess::error_code() const {
-  return outcome() ? relayed_code_.value_or(outcome()->code) : ErrorCode::job_failed;
-}
-
-bool NodeProcess::ended_gracefully() const {
-  return ended_as(kDoneStatus) || ended_as(kStoppedEarlyStatus) || ended_as(kLeftStatus);
-}
-
-std::string NodeProcess::end_message() const {
-  std::string name = fmt::format("node {}", node_);
-  if (remote_) name += " on " + host_;
-  if (WIFSIGNALED(wait_status_) && (killed() || exit_status_decides())) {
-    return fmt::format("{} (process {}) was ended by {}", name, pid_, end_summary());
-  }
-  if (!exit_status_decides() && !outcome()->reason.empty()) return outcome()->reason;
-  if (killed() && remote_) return name + " was lost: it was killed, or ssh cannot reach it";
-  const bool in_job = exit_status_decides() && exit_code() == 0 && ended_as(kFailedStatus);
-  return fmt::format("{} ended with {}{}", name, end_summary(),
-                     in_job ? " in the middle of the job" : "");
-}
-
-std::string NodeProcess::end_summary() const {
-  if (running_) return "running";
-  if (killed_by_supervisor_) return "ended by the launcher";
-  if (WIFSIGNALED(wait_status_) && (killed() || exit_status_decides())) {
-    const int signal = WTERMSIG(wait_status_);
-    return fmt::format("signal {} ({})", signal, ::strsignal(signal));
-  }
-  if (ended_as(kDoneStatus)) return "done";
-  if (ended_as(kStoppedEarlyStatus)) return "stopped gracefully";
-  if (ended_as(kLeftStatus)) return "left";
-  if (ended_as(kFencedStatus)) return "removed while unresponsive";
-  if (ended_as(kNodeOnlyFailureStatus)) return "failed";
-  if (killed() && remote_) return "lost";
-  if (!exit_status_decides()) return fmt::format("status {}", status());
-  return fmt::format("{} {}", user_program_ ? "exit code" : "status", exit_code());
+  if (!state_.running) return;
+  state_.killed_by_supervisor = true;
+  ::kill(state_.pid, SIGKILL);
+  int wait_status = 0;
+  ::waitpid(state_.pid, &wait_status, 0);
+  record_end(wait_status);
 }
 
 }  // namespace hemiola

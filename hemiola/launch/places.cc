@@ -94,12 +94,14 @@ NodeCommand LaunchPlaces::command_for(uint32_t node) const {
           .folder = std::filesystem::current_path().string()};
 }
 
-StartupMessage LaunchPlaces::startup_message_for(uint32_t node, bool later, uint32_t restarts) {
+StartupMessage LaunchPlaces::startup_message_for(uint32_t node, bool later, bool job_has_begun,
+                                                 uint32_t restarts) {
   StartupMessage startup = common_;
   NodePlace& place = startup.place;
   place.self = NodeId{node};
   place.joins_later = later;
-  place.precedes_job = !later || !job_has_begun();
+  place.precedes_job = !job_has_begun;
+  if (later) startup.flags.faults.throwing_step = 0;
   place.instance = random_value<uint64_t>() | 1;  // never 0, which means "not assigned"
   // Until there is a membership, the other nodes know only the rendezvous address.
   const bool at_rendezvous = node == 0 && place.precedes_job;
@@ -128,11 +130,6 @@ void LaunchPlaces::add_rank_variables(StartupMessage& startup, uint32_t restarts
   startup.environment["LOCAL_RANK"] = std::to_string(local_rank);
   startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(local_size);
   startup.environment["HEMIOLA_RESTARTS"] = std::to_string(restarts);
-}
-
-bool LaunchPlaces::job_has_begun() const {
-  const auto membership = stored_membership();
-  return !membership || membership->generation > Generation{0};
 }
 
 std::optional<Membership> LaunchPlaces::stored_membership() const {

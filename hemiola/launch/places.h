@@ -29,18 +29,16 @@ class LaunchPlaces {
   std::string store_socket() const { return held_membership_ ? "" : common_.place.store_socket; }
   // The membership, if the supervisor itself holds it.
   std::optional<Membership>& held_membership() { return held_membership_; }
-  bool user_program() const { return common_.user_program; }
 
   // The generation is 0 if the nodes have stored none yet. Returns nothing if the job does not
   // survive failures, or if its external store cannot be read.
   std::optional<Membership> stored_membership() const;
-  // Whether a first membership is stored. It is also true if stored_membership() returns nothing.
-  bool job_has_begun() const;
 
   NodeCommand command_for(uint32_t node) const;
   // `later` is set for a replacement or an added node. Each process gets a new address, because its
   // predecessor may still use the old one. Only node 0 keeps its address until the job has begun.
-  StartupMessage startup_message_for(uint32_t node, bool later, uint32_t restarts);
+  StartupMessage startup_message_for(uint32_t node, bool later, bool job_has_begun,
+                                     uint32_t restarts);
 
  private:
   const std::string& host(uint32_t node) const;

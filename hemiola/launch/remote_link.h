@@ -54,8 +54,7 @@ struct LinkFrame {
     output = 'o',      // to the supervisor: what the node has written to its standard output
     // To the supervisor: the node's log of events, in whole lines (remote_events.h).
     events = 'e',
-    checkpoint = 'k',  // to the supervisor: the node's report of a checkpoint (node_outcome.h)
-    error_code = 'c',  // to the supervisor: one byte, the ErrorCode with which the node ended
+    reports = 'k',  // to the supervisor: the node's messages (node_outcome.h)
   };
   Kind kind{};
   std::string payload;

@@ -23,17 +23,9 @@
 namespace hemiola {
 namespace {
 
-int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
-  if (process.killed()) return kLostOverSsh;
-  if (process.succeeded_without_job()) return 0;
-  const bool reported = !process.exit_status_decides();
-  // A program's own exit code is passed on, unless the supervisor would take it for a wrapper code.
-  const int code = process.exit_code();
-  if (user_program && !reported && code != 0 && code < kFirstWrapperCode) return code;
-  if (!process.ended_gracefully() && !process.reported(ErrorCode::job_over)) {
-    std::fprintf(stderr, "hemiola: %s\n", process.end_message().c_str());
-  }
-  return wrapper_code_of(reported ? *process.outcome() : NodeOutcome{.status = process.status()});
+int exit_code_for_supervisor(const ProcessState& process) {
+  if (process.ending() == Ending::lost) return kLostOverSsh;
+  return process.exit_code == kLostOverSsh ? kFailedStatus : process.exit_code;
 }
 
 class RemoteWrapper {
@@ -64,20 +56,17 @@ class RemoteWrapper {
       }
       relay_signals();
       serve_membership();
-      relay_checkpoint();
+      relay_reports();
       relay_events();
       if (!link_.outgoing().full()) relay_output();
       link_.keep_alive(process_->stopped() ? "stopped" : "");
     }
-    relay_checkpoint();
+    relay_reports();
     relay_events();
-    if (const auto& outcome = process_->outcome()) {
-      link_.send({LinkFrame::Kind::error_code, {static_cast<char>(outcome->code)}});
-    }
     do {
       link_.outgoing().drain();
     } while (relay_output());
-    return exit_code_for_supervisor(*process_, startup_.user_program);
+    return exit_code_for_supervisor(process_->state());
   }
 
  private:
@@ -134,11 +123,10 @@ class RemoteWrapper {
         [this](const Outbox::Proposal& proposal, int) { link_.send(proposal_frame(proposal)); });
   }
 
-  void relay_checkpoint() {
+  void relay_reports() {
     process_->read_reports();
-    if (const auto checkpoint = process_->take_checkpoint()) {
-      link_.send({LinkFrame::Kind::checkpoint, encode_checkpoint_report(*checkpoint)});
-    }
+    const std::string bytes = process_->take_report_bytes();
+    if (!bytes.empty()) link_.send({LinkFrame::Kind::reports, bytes});
   }
 
   // The node must not wait for its observer, so events are dropped when they pile up for a

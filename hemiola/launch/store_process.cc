@@ -18,6 +18,7 @@ void serve_membership_store(const std::string& path) { net::serve_membership_sto
 StoreProcess::StoreProcess(std::string program, std::string socket)
     : program_(std::move(program)), socket_(std::move(socket)) {
   start();
+  if (pid_ < 0) throw Error("cannot start the membership store; raise `ulimit -u`");
 }
 
 StoreProcess::~StoreProcess() {
@@ -27,14 +28,13 @@ StoreProcess::~StoreProcess() {
 }
 
 bool StoreProcess::restart_if_ended() {
-  if (::waitpid(pid_, nullptr, WNOHANG) != pid_) return false;
+  if (pid_ > 0 && ::waitpid(pid_, nullptr, WNOHANG) != pid_) return false;
   start();
-  return true;
+  return pid_ > 0;
 }
 
 void StoreProcess::start() {
   pid_ = ::fork();
-  if (pid_ < 0) throw Error("cannot start the membership store; raise `ulimit -u`");
   if (pid_ != 0) return;
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   ::signal(SIGINT, SIG_IGN);  // the nodes still need the store while they shut down after Ctrl-C

@@ -16,7 +16,7 @@ class StoreProcess {
   StoreProcess(const StoreProcess&) = delete;
   StoreProcess& operator=(const StoreProcess&) = delete;
 
-  // Returns true if the process had ended and was started again. Does not block. Throws Error.
+  // Returns true if the process had ended and was started again. Does not block.
   bool restart_if_ended();
 
  private:

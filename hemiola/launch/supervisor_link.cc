@@ -86,4 +86,6 @@ void SupervisorLink::report(const std::exception& error) {
   send_on_control(fd_, message.data(), message.size());
 }
 
+void SupervisorLink::report_advance() { send_on_control(fd_, &kAdvancedMessage, 1); }
+
 }  // namespace hemiola

@@ -26,12 +26,13 @@ class SupervisorLink {
   int fd() const { return fd_; }
 
   // Reports the outcome. The supervisor takes a success as proof that the job's outputs are on
-  // disk, and ignores all later reports.
+  // disk, and ignores later outcomes.
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);
-  // This is not an outcome, and may be called often and in any thread.
+  // These are not outcomes, and may be called often and in any thread.
   void report(const ResumeFlags& checkpoint);
+  void report_advance();
 
  private:
   bool has_joined_ = false;  // of_this_process() has returned this object

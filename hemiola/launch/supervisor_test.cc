@@ -48,10 +48,11 @@ class Supervise : public testing::Test {
     config_.named = {{"sync.scheme", "bsp", "the command line"}};
     flags_.run_folder = folder_.path("run");
     folder_.write("joined", {kJoinedMessage});
+    folder_.write("advanced", {kJoinedMessage, kAdvancedMessage});
     prepare("done", {.status = kDoneStatus});
     prepare("left", {.status = kLeftStatus});
     // This script replaces the `hemiola` program. It runs no real membership store, so the
-    // supervisor sees a job that has not begun.
+    // supervisor sees a job that has not begun, until a node has advanced it.
     options_.program = executable("hemiola", fmt::format(R"(
       [ "$1" = node ] || exec sleep 1000
       [ "$2" = --exec ] || exec bash {}
@@ -129,6 +130,7 @@ TEST_F(Supervise, A_program_without_Hemiola_gets_its_rank_and_runs_to_its_end) {
     echo $LOCAL_RANK $WORLD_SIZE $LOCAL_WORLD_SIZE $HEMIOLA_RESTARTS $MASTER_ADDR > $RANK)"),
             0);
   EXPECT_EQ(folder_.read("1"), "1 2 2 0 127.0.0.1\n");
+  EXPECT_NE(printed_.find("has not joined the job"), std::string::npos) << printed_;
 }
 
 TEST_F(Supervise, A_program_that_fails_ends_the_others_and_passes_on_its_exit_code) {
@@ -167,6 +169,33 @@ TEST_F(Supervise, A_killed_program_is_restarted_without_restarting_the_others) {
             0);
   EXPECT_EQ(folder_.read("starts0"), "0\n");
   EXPECT_EQ(folder_.read("starts1"), "0\n1\n");
+}
+
+TEST_F(Supervise, A_crash_and_failed_restarts_cost_only_their_node) {
+  EXPECT_EQ(run_program(R"(
+    case $RANK$HEMIOLA_RESTARTS in
+      00) await back; send done;;
+      10) send advanced; ulimit -c 0; kill -SEGV $$;;
+      11) exit 1;;
+      12) exit 0;;
+      *) touch back; sleep 1000;;
+    esac)"),
+            0);
+}
+
+TEST_F(Supervise, A_host_that_refuses_ssh_is_tried_until_it_returns) {
+  use_ssh();
+  options_.ssh = executable("ssh", in_folder(R"(
+    [ -e down ] && for n in 1 2 3; do mkdir refused$n 2>/dev/null && exit 255; done
+    exec sh -c "$2"
+  )"));
+  EXPECT_EQ(run_program(R"(
+    case $RANK$HEMIOLA_RESTARTS in
+      00) touch up; await back; send done;;
+      10) await up; send advanced; touch down; kill -KILL $$;;
+      14) touch back; send done;;
+    esac)"),
+            0);
 }
 
 TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {
@@ -239,7 +268,7 @@ TEST_F(Supervise, Over_ssh_reported_outcomes_are_not_confused_with_exit_codes) {
   EXPECT_EQ(folder_.read("1"), "1 0 a  b\n");
   EXPECT_EQ(run_program("[ $RANK = 1 ] && send left && exit 9; send done"), 0);
   EXPECT_EQ(run_program("exit 4"), 4);
-  EXPECT_EQ(run_program("exit 241"), 1);
+  EXPECT_EQ(run_program("exit 255"), 1);
   EXPECT_EQ(run_program("send joined"), 1);
   EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
 }

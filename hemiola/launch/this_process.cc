@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdio>
 #include <fstream>
 #include <sstream>
 
@@ -62,6 +63,12 @@ std::string host_name() {
   char name[256] = {};
   ::gethostname(name, sizeof name - 1);
   return name;
+}
+
+// On a terminal this first erases the current line, which may hold a node's progress display.
+void print_notice(const std::string& line) {
+  std::fprintf(stderr, "%shemiola: %s\n", ::isatty(STDERR_FILENO) == 1 ? "\r\x1b[K" : "",
+               line.c_str());
 }
 
 KillTimer::KillTimer(double seconds) {

@@ -19,6 +19,9 @@ double process_age();  // in seconds; 0 if unknown
 // Raises SIGRTMAX - 1 if it has a handler. That of the Python package prints all threads' stacks.
 void request_stack_trace();
 
+// Prints "hemiola: LINE" on standard error.
+void print_notice(const std::string& line);
+
 // Kills this process with SIGKILL after `seconds`, unless the timer is destroyed first.
 class KillTimer {
  public:

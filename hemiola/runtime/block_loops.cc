@@ -241,6 +241,7 @@ std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
 }
 
 bool BlockLoops::take_block(WorkerGeneration& generation) {
+  generation.meter.work.end();
   std::optional<PassTotals> totals = operations_.recorded(generation, loop_name());
   if (!totals && !generation.blocks.is_open(position_.pass)) {
     if (kind_ != Kind::copying) operations_.stop_if_requested(generation);
@@ -252,6 +253,9 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
     if (auto work = ask_for_block(generation)) {
       work->epoch = position_.epoch ? position_.epoch->index : position_.counters.block_loops;
       current_block_ = {*work, generation.port.now(), generation.blocked()};
+      generation.meter.work.begin(
+          kind_ == Kind::evaluation ? WorkNote::Kind::evaluation : WorkNote::Kind::block,
+          position_.counters.block_loops, work->block);
       added_.clear();
       stepped_in_block_ = false;
       position_.changed = position_.changed || kind_ == Kind::zero_copy;
@@ -272,6 +276,7 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
 void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
   const CurrentBlock block = *std::exchange(current_block_, std::nullopt);
   rows_.end_block();
+  generation.meter.work.advance();
   std::vector<double> values{plan_hash_, examples};
   values.insert(values.end(), added_.begin(), added_.end());
   // The block is added to the list before any call that could abort the attempt. A training block

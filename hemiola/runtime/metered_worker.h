@@ -14,6 +14,7 @@
 #include "hemiola/cluster/hang_detector.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
+#include "hemiola/launch/work_notes.h"
 #include "hemiola/record/node_recorder.h"
 
 namespace hemiola::runtime {
@@ -95,6 +96,8 @@ class MeteredWorker {
     Duration owed_sleep_;                  // slowdown not yet slept; adds up until it is 1 ms
     Random random_{1};                     // for attribute_wait_to_row()
   };
+
+  WorkReporter work;  // for the supervisor
 
  private:
   struct Sampled {

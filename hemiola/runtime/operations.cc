@@ -155,6 +155,7 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
   auto totals = generation.close_pass(std::move(values), std::move(done));
   if (!totals) return std::nullopt;
   if (!all_have_called(totals->reduced, name)) throw mismatch(name);
+  generation.meter.work.advance();
   return advance(std::move(*totals));
 }
 

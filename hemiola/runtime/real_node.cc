@@ -79,6 +79,9 @@ RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
   try {
     supervisor_ ? read_startup_message(config) : find_place(config);
     node_.emplace(setup_, place_.self, driver_for_node());
+    for (size_t w = 0; supervisor_ && w < node_->workers().size(); ++w) {
+      node_->workers()[w]->meter.work = WorkReporter(w, [this] { supervisor_->report_advance(); });
+    }
     install_signal_handlers();
     connect();
     if (!is_alone()) start_loop();

@@ -187,6 +187,7 @@ std::optional<int> RestartableLoops::next_epoch() {
   slot_.until_done([&](WorkerGeneration& generation) {
     report_records(generation);
     files_.checkpoint_after_epoch(generation, last);
+    if (last) generation.meter.work.end_epochs(position_.ended_epoch_loops);
   });
   if (last) return std::nullopt;
   const std::optional<int> next = begin_epoch(epoch.index + 1, epoch.count);

@@ -85,9 +85,11 @@ Run::Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node)
 
 Run::~Run() {
   if (!node_ || worker_.result) return;
-  worker_.fail(std::uncaught_exceptions() > 0
-                   ? Error("the program has left the job with an exception", ErrorCode::job_failed)
-                   : Error("the program has left the job without calling finish()"));
+  if (std::uncaught_exceptions() > 0) {
+    worker_.fail(std::runtime_error("the program has left the job with an exception"));
+  } else {
+    worker_.fail(Error("the program has left the job without calling finish()"));
+  }
 }
 
 Table Run::table(const std::string& name, const TableShape& shape) {

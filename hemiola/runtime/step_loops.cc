@@ -435,9 +435,11 @@ std::optional<uint32_t> StepLoops::next_local_micro_batch() {
   computing_ = local_.next(upcoming_);
   if (computing_) {
     meter_.begin_micro_batch(steps_done(), micro_batches_);
+    meter_.work.begin(WorkNote::Kind::micro_batch, steps_done(), *computing_);
     return computing_;
   }
   end_step(local_.end(outcome_));
+  meter_.work.advance();
   has_stepped_in_epoch_ = position_.epoch.has_value();
   slot_.try_once([&](WorkerGeneration& generation) { report_progress(generation); });
   return std::nullopt;
@@ -457,9 +459,11 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
       computing_ = next.assignment->index;
       upcoming_ = std::move(next.assignment->upcoming);
       meter_.begin_micro_batch(steps_done(), micro_batches_);
+      meter_.work.begin(WorkNote::Kind::micro_batch, steps_done(), *computing_);
       return;
     }
     end_step(node_->committed);
+    meter_.work.advance();
     is_new_process_ = is_reference_for_new_processes_ = false;
     generation.has_final_checkpoint = false;
     generation.node.first_pass.reset();  // the model is no longer the one that the job began with
@@ -490,6 +494,7 @@ void StepLoops::require_valid(const Contribution& contribution) const {
 bool StepLoops::contribute(const Contribution& contribution) {
   require_valid(contribution);
   const uint32_t index = *std::exchange(computing_, std::nullopt);
+  meter_.work.end();
   if (is_local()) {
     local_.add(contribution);
     slot_.try_once(

@@ -130,6 +130,7 @@ void Worker::withdraw(WorkerGeneration& generation) {
 
 Result Worker::finish() {
   operations.require_outside_blocks("finish()");
+  meter.work.begin(WorkNote::Kind::finish);
   Result outcome{.took_part = false};
   try {
     // This adds the loss of the last local steps to the record that is reported next.
@@ -168,7 +169,9 @@ void Worker::once(const std::function<void()>& action) {
       return generation.is_leader();
     });
     if (runs_action) {
+      meter.work.begin(WorkNote::Kind::once, 0, position.counters.blocks_before - 1);
       action();
+      meter.work.end();
       std::cout.flush();  // the action's output must not be lost if this process fails
       std::fflush(stdout);
     }

@@ -34,9 +34,8 @@ struct LaunchOptions {
 };
 
 // Runs one process per node until all have ended, and returns the job's exit code. Unless the
-// setting cluster.on_loss is "end", it restarts processes that a signal has ended (for a user
-// program, only SIGKILL or SIGTERM), whose ssh connection was lost, or that the other nodes have
-// removed from the job. If no node is left, it resumes the job from its newest checkpoint.
+// setting cluster.on_loss is "end", it restarts the nodes that fail after the job has begun.
+// If no node is left, it resumes the job from its newest checkpoint.
 // The reasons for a failure are printed on standard error. No process, socket or temporary folder
 // is left behind. Throws Error.
 // REQUIRES: this process has no other thread.

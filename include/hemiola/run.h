@@ -77,7 +77,8 @@ class Run {
   explicit Run(runtime::Worker& worker);
   Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node);
   Run(const Run&) = delete;
-  // If this Run comes from join(), destroying it before finish() fails the job on all nodes.
+  // If this Run comes from join(), destroying it before finish() fails the job, or only this node
+  // if an exception destroys it.
   ~Run();
 
   // Declarations. All workers make the same ones, before any other call.

@@ -5,6 +5,7 @@
 #include "hemiola/launch/node_outcome.h"
 #include "hemiola/launch/startup_message.h"
 #include "hemiola/launch/user_command.h"
+#include "hemiola/launch/work_notes.h"
 #include "job/job.h"
 #include "job/job_text.h"
 #include "python/bindings/parts.h"
@@ -35,7 +36,7 @@ ParsedStartupMessage read_startup_message(const nb::bytes& bytes) {
 int reported_status(const nb::bytes& sent, int otherwise) {
   NodeReports reports;
   reports.append({sent.c_str(), sent.size()});
-  return reports.outcome() ? reports.outcome()->status : otherwise;
+  return reports.so_far().outcome ? reports.so_far().outcome->status : otherwise;
 }
 
 nb::bytes failure_report(const std::string& reason) {
@@ -87,6 +88,14 @@ void bind_launch(nb::module_& m) {
       .def("is_set", [](Startup s, const std::string& key) { return s.job.engine.has_named(key); })
       .def("files", files_of)
       .def("for_actor", startup_message_for_actor);
+  nb::class_<WorkNotes>(m, "WorkNotes")
+      .def(nb::init<>())
+      .def_prop_ro("fd", &WorkNotes::fd)
+      .def("report", [](const WorkNotes& notes) {
+        const std::string message = encode_last_work(notes.read());
+        return nb::bytes(message.data(), message.size());
+      });
+  m.def("describe_work", [](const std::string& detail) { WorkReporter(0).describe(detail); });
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
   m.attr("no_membership") = nb::bytes(none.data(), none.size());

@@ -80,7 +80,10 @@ class Node:
             ray.kill(self.actor)
             self.actor = None
         with contextlib.suppress(OSError), self.stand_in:
-            self.stand_in.sendall(b"" if lost else bytes([status]))
+            if status < 0 and status != -signal.SIGKILL:
+                self.stand_in.sendall(bytes([128 - status]))  # a crash, as a shell reports it
+            elif not lost:
+                self.stand_in.sendall(bytes([status]))
             self.stand_in.shutdown(socket.SHUT_RDWR)
         for fd in self.fds.values():
             os.close(fd)

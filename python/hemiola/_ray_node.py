@@ -19,6 +19,7 @@ from typing import NamedTuple
 import ray
 from ray.exceptions import RayActorError
 
+from . import _core
 from ._program import PROGRAM, killed_with_parent
 from ._ray_membership import generation_of, first_result, frame_of, read_proposals, watch
 from ._temp import process_temp_folder
@@ -144,11 +145,13 @@ class HemiolaNode:
         """Starts the process, which is tied to this thread, and relays it until it has ended."""
         try:
             events, events_writer = fifo("events")
+            notes = _core.WorkNotes()
+            fds = {"HEMIOLA_CONTROL_FD": control.fileno(), "HEMIOLA_WORK_FD": notes.fd}
             with control:
                 process = subprocess.Popen(
-                    killed_with_parent(command), cwd=folder, pass_fds=[control.fileno()],
+                    killed_with_parent(command), cwd=folder, pass_fds=list(fds.values()),
                     process_group=0,
-                    env={**os.environ, **variables, "HEMIOLA_CONTROL_FD": str(control.fileno())},
+                    env={**os.environ, **variables, **{name: str(fd) for name, fd in fds.items()}},
                     stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         except OSError as error:
             started.set_exception(error)
@@ -165,6 +168,7 @@ class HemiolaNode:
         deadline = time.monotonic() + DRAIN_TIMEOUT_S
         for thread in relays:
             thread.join(max(0.0, deadline - time.monotonic()))
+        self.messages.put(("control", notes.report()))
         self.messages.put(("ended", status))
 
     def _relay_channel(self, channel, file):

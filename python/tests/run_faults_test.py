@@ -39,7 +39,8 @@ def test_a_kill_sigterm_and_a_held_gil_do_not_change_the_result(solo):
 
 def test_exceptions_end_only_their_own_nodes_and_the_causes_are_reported(solo):
     job = Job(PROGRAM, "0:2:raise", "1:4:memory", "2:6:exit", nodes=4)
-    assert job.wait() == 0 and results() == {3: solo}
+    assert job.wait() == 0 and 3 in results()
+    assert all(result == solo for result in results().values())
     assert job.output.count("Traceback") == 2
     notices = [line for line in job.output.splitlines() if line.startswith("hemiola:")]
     for cause in ("KeyError: 'planted'", "out of memory", "exit(1)"):
@@ -49,6 +50,59 @@ def test_exceptions_end_only_their_own_nodes_and_the_causes_are_reported(solo):
 def test_an_exception_in_all_nodes_fails_the_job():
     job = Job(PROGRAM, "0:2:raise", "1:2:raise", nodes=2)
     assert job.wait() == 1 and not results() and job.events("run_failed")
+
+
+def job_with(fault, nodes=3):
+    """Runs `fault` at each place in a program. It sees the variables of at()."""
+    return Job(write_script(f"""
+        import os, resource, shutil, numpy as np, hemiola
+        from pathlib import Path
+        from signal import SIGKILL, SIGSEGV, raise_signal
+
+        def at(*place):
+            node, restarts = int(os.environ["RANK"]), int(os.environ["HEMIOLA_RESTARTS"])
+            {fault}
+
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        w = np.zeros(4, np.float32)
+        run = hemiola.join(quiet=True)
+        exact = run._exact_steps([("w", 4, True)], save=lambda: [w], load=lambda view: None)
+        for epoch in run.epochs(1):
+            for step in exact.steps(8):
+                at("step", step)
+                for micro_batch in exact.micro_batches(4):
+                    at("micro-batch", step, micro_batch)
+                    exact.contribute([w], 1)
+            for block in run.blocks(8, 1):
+                at("block", block.start)
+        at("end")
+    """), nodes=nodes)
+
+
+@pytest.mark.parametrize("place, fault, name", [
+    (("micro-batch", 4, 2), "raise_signal(SIGKILL)", "micro-batch 2 of step 5"),
+    (("micro-batch", 4, 2), "raise KeyError", "micro-batch 2 of step 5"),
+    (("block", 3), "raise_signal(SIGSEGV)", "block 3")])
+def test_an_example_that_ends_every_process_fails_the_job_and_is_named(place, fault, name):
+    job = job_with(f"if place == {place}: {fault}")
+    assert job.wait() == 1 and name in job.events("run_failed")[0]["text"]
+
+
+def test_repeated_preemptions_at_different_places_are_a_temporary_failure():
+    job = job_with('if place == ("micro-batch", restarts, 0) or place == ("step", 7): '
+                   'raise_signal(SIGKILL)', nodes=2)
+    assert job.wait() == 75
+
+
+def test_a_crash_costs_only_its_node_even_if_the_temporary_folder_is_gone():
+    job = job_with('if (place, node) == (("step", 3), 1): '
+                   'shutil.rmtree(Path(Path("runs/train/1/launcher").read_text()).parent); '
+                   'raise_signal(SIGSEGV)')
+    assert job.wait() == 0 and job.events("run_finished", nodes_lost=1)
+
+
+def test_an_exception_of_one_node_after_the_last_epoch_fails_the_command():
+    assert job_with('if (place, node) == (("end",), 0): raise KeyError').wait() == 1
 
 
 def test_a_job_is_reported_as_failed_although_each_node_expects_the_other_to_continue():

@@ -250,7 +250,7 @@ def test_a_node_that_fails_to_join_does_not_end_the_run(hemiola):
         assert hemiola.run("join", "job.toml").returncode == 0
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 0, stderr
-        assert "is not restarted" in stderr, stderr
+        assert "started again" in stderr, stderr
         assert len(hemiola.summary()["epochs"]) == 120
     finally:
         kill_and_wait(run)
@@ -298,7 +298,7 @@ def test_a_worker_that_throws_ends_only_its_own_node(hemiola, node):
     try:
         stderr, summary = finish(hemiola, run, FEW_EPOCHS)
         assert (f"node {node}, worker {node}: step 60 throws because of --throw; "
-                "it is not restarted") in stderr
+                "started again") in stderr
         assert "failed" in stderr and "Traceback" not in stderr, stderr
         assert summary["survived"]["nodes_lost"] == 1, stderr
     finally:

@@ -413,7 +413,7 @@ def test_nodes_join_and_leave_on_request(here, start, program):
     interrupt(job)
 
 
-@pytest.mark.parametrize("what", ["kill", "exception"])
+@pytest.mark.parametrize("what", ["kill", "exit", "exception", "join_exception"])
 @pytest.mark.parametrize("node", [0, 2])
 def test_a_count_is_exact_when_a_node_fails_in_a_block(here, what, node):
     printed = run(here, f"hemiola run -n 4 {EVENTS} ./probe {what} {node}").split()
@@ -432,8 +432,7 @@ def test_a_count_is_exact_after_a_node_has_failed_together_with_the_membership_s
 
 
 @pytest.mark.parametrize("what, node, status, code", [
-    ("error", 1, 1, "diverged"), ("join_exception", 1, 1, "job_failed"),
-    ("join_without_finish", -1, 1, "invalid_input"), ("exit", 1, 7, "job_failed"),
+    ("error", 1, 1, "diverged"), ("join_without_finish", -1, 1, "invalid_input"),
     ("fail_later", -1, 9, "job_failed")])
 def test_a_failure_of_the_user_program_ends_the_job(here, what, node, status, code):
     done = here.run("run", "-n", "3", EVENTS, "./probe", what, str(node))

@@ -1,0 +1,305 @@
+// Runs the policy against a model of a job under random faults. The oracle knows what has really
+// happened to each process, while the policy sees only what a supervisor would.
+#include "hemiola/launch/job_policy.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <csignal>
+#include <functional>
+#include <ranges>
+
+#include "hemiola/core/environment_for_test.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+namespace {
+
+// What happens to the job after a period in which single nodes fail.
+enum class Fate {
+  finishes,
+  is_stopped,
+  fails_after_job,
+  fails_after_epochs,
+  reports_error,
+  all_crash,
+  leader_crashes,  // in work that has no name, and so slowly that replacements arrive in time
+  deadly_item,
+  preempted,
+  count
+};
+
+// The negative controls falsify what the policy sees or decides.
+struct Tampering {
+  std::function<void(ProcessState&)> sight = [](ProcessState&) {};
+  std::function<void(JobPolicy::Actions&)> actions = [](JobPolicy::Actions&) {};
+  Duration patience = seconds(600);
+};
+
+class ModelJob {
+ public:
+  ModelJob(uint64_t seed, Tampering tampering) : random_(seed), tampering_(std::move(tampering)) {}
+
+  // Returns the first violation, or "".
+  std::string run() {
+    JobPolicy::Result result;
+    int attempts = 0;
+    do {
+      result = run_attempt();
+      ++attempts;
+    } while (flaw_.empty() && result.restart == JobPolicy::Result::Restart::yes &&
+             history_.allows_restart(false));
+    constexpr int kCodes[] = {0, 130, 7, 7, 1, 7, 7, 1, 75};
+    require(result.exit_code == kCodes[static_cast<int>(fate_)], "wrong exit code");
+    require(attempts == 1 || fate_ >= Fate::all_crash, "needless restart");
+    const bool is_named = !result.failures.empty() &&
+                          result.failures[0].text.find("the deadly item") != std::string::npos;
+    require(is_named == (fate_ == Fate::deadly_item), "item not named");
+    return flaw_;
+  }
+
+ private:
+  static constexpr Duration kTick = milliseconds(250);
+
+  struct Process : ProcessState {
+    bool is_member = false;
+    std::optional<Instant> advanced_at = {}, exits_at = {};
+    int final_code = 0;
+  };
+  struct Retry {
+    Duration delay;  // after the next failure
+    std::optional<Instant> due;
+  };
+
+  void require(bool holds, const char* flaw) {
+    if (!holds && flaw_.empty()) flaw_ = flaw;
+  }
+
+  JobPolicy::Result run_attempt() {
+    policy_.emplace(JobPolicy::Options{nodes_, true, tampering_.patience}, history_);
+    retries_.clear();
+    require(std::exchange(common_crashes_, 0) < 2, "needless restart");
+    is_over_ = false;
+    for (uint32_t n = 0; n < nodes_; ++n) start(n, false);
+    store_membership();
+    fate_at_ = now_ + seconds(random_.uniform(5, 400));
+    while (flaw_.empty() && !(processes_.empty() && policy_->is_ending())) {
+      now_ = now_ + kTick;
+      supervise();
+      if (!is_over_) admit_and_remove();
+      if (!is_over_) now_ < fate_at_ ? train() : meet_fate();
+      for (auto& [node, p] : processes_) {
+        if (p.running && p.exits_at && now_ >= *p.exits_at) exit(p, p.final_code);
+        if (is_over_ && !p.is_member && is_working(p) && random_.chance(0.2)) exit(p, 3);
+      }
+      require(now_ < fate_at_ + seconds(5000), "endless");
+    }
+    require(now_ >= fate_at_, "one node has ended the job");
+    return policy_->result();
+  }
+
+  void supervise() {
+    std::vector<ProcessState> seen;
+    for (const auto& [node, p] : processes_) tampering_.sight(seen.emplace_back(p));
+    if (policy_->needs_membership(seen)) last_read_ = membership_;
+    JobPolicy::Actions actions = policy_->update(seen, last_read_, now_);
+    tampering_.actions(actions);
+    std::erase_if(processes_, [](const auto& entry) { return !entry.second.running; });
+    for (const uint32_t node : actions.kill) {
+      Process& p = processes_.at(node);
+      require(!p.is_member && !p.report.outcome, "killed while saving");
+      p.killed_by_supervisor = true;
+      exit(p, 128 + SIGKILL);
+    }
+    for (const uint32_t node : actions.start) {
+      const auto due = std::exchange(retries_[node].due, std::nullopt);
+      require(!processes_.contains(node) && !is_over_, "needless start");
+      require(now_ >= fate_at_ || (due && now_ >= *due), "early start");
+      start(node, true);
+    }
+    for (const auto& [node, retry] : retries_) {
+      require(now_ >= fate_at_ || !retry.due || now_ < *retry.due + seconds(5), "late start");
+    }
+  }
+
+  void start(uint32_t node, bool later) {
+    processes_[node] = {{.node = node,
+                         .instance = ++counter_,
+                         .host = node % 2 ? "host" : "",
+                         .user_program = true,
+                         .joins_later = later,
+                         .precedes_job = !later,
+                         .report = {.joined = !later},
+                         .running = true},
+                        !later};
+  }
+
+  void exit(Process& p, int code) {
+    p.running = false;
+    p.exit_code = code;
+    if (code == 7 && p.report.advanced) ++common_crashes_;
+    Retry& retry = retries_[p.node];
+    retry.due = now_ + retry.delay;
+    retry.delay = std::clamp(retry.delay + retry.delay, JobPolicy::kMinDelay, JobPolicy::kMaxDelay);
+  }
+
+  // The process then saves for a while.
+  void report(Process& p, int status, int code) {
+    p.report.outcome = {.status = status};
+    p.report.finishing = true;
+    p.exits_at = now_ + seconds(random_.chance(0.5) ? 0 : random_.uniform(0, 30));
+    p.final_code = code;
+  }
+
+  static bool is_working(const Process& p) { return p.running && !p.report.outcome; }
+
+  std::vector<Process*> members() {  // by seniority
+    std::vector<Process*> all;
+    for (auto& [node, p] : processes_) {
+      if (p.is_member && is_working(p)) all.push_back(&p);
+    }
+    std::ranges::sort(all, {}, [](const Process* p) { return p->instance; });
+    return all;
+  }
+
+  void store_membership() {
+    membership_.members.clear();
+    for (const Process* p : members())
+      membership_.members.push_back({.node = NodeId{p->node}, .instance = p->instance});
+  }
+
+  void admit_and_remove() {
+    if (members().empty() || (now_ < fate_at_ && random_.chance(0.2))) return;
+    for (auto& [node, p] : processes_) {
+      if (is_working(p) && node != broken_node_ && random_.chance(0.1))
+        p.is_member = p.report.joined = true;
+    }
+    store_membership();
+  }
+
+  void fail_somehow(Process& p) {
+    if (p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime) retries_[p.node] = {};
+    if (p.is_member) p.report.last_work.items = {{std::to_string(++counter_), ""}};
+    constexpr int kCodes[] = {0, 1, 75, 127, 130, 134, 137, 139, 143, kLostOverSsh};
+    constexpr int kStatuses[] = {kFailedStatus, kRetryStatus, kFencedStatus,
+                                 kNodeOnlyFailureStatus};
+    if (random_.chance(0.6)) return exit(p, kCodes[random_.below(std::size(kCodes))]);
+    report(p, kStatuses[random_.below(std::size(kStatuses))], 1);
+  }
+
+  void train() {
+    for (auto& [node, p] : processes_) {
+      if (!is_working(p)) continue;
+      if (p.is_member && !std::exchange(p.report.advanced, true)) p.advanced_at = now_;
+      const bool is_dispensable = std::ranges::any_of(
+          members(), [self = &p](const Process* m) { return m != self && m->report.advanced; });
+      if (is_dispensable && random_.chance(p.is_member ? 0.01 : 0.05)) fail_somehow(p);
+    }
+  }
+
+  void end_job(int status) {
+    store_membership();
+    for (Process* p : members()) report(*p, status, status);
+    is_over_ = true;
+  }
+
+  void meet_fate() {
+    const std::vector<Process*> all = members();
+    if (all.empty()) return;
+    Process& leader = *all.front();
+    switch (fate_) {
+      case Fate::is_stopped:
+        policy_->on_signal(SIGTERM);
+        if (all.size() > 1) fail_somehow(leader);
+        return end_job(kStoppedEarlyStatus);
+      case Fate::fails_after_epochs:
+        for (Process* p : all) p->report.last_work.epoch_loops = p->report.advanced = true;
+        if (all.size() > 1) exit(leader, 7);
+        [[fallthrough]];
+      case Fate::fails_after_job:
+        end_job(kDoneStatus);
+        leader.final_code = 7;
+        return;
+      case Fate::reports_error:
+        return end_job(kFailedStatus);
+      case Fate::all_crash:
+        for (Process* p : all) exit(*p, 7);
+        return;
+      case Fate::leader_crashes:
+        if (now_.ns % seconds(100).ns == 0) exit(leader, 7);
+        return;
+      case Fate::deadly_item:
+        for (Process* p : all) p->report.advanced = true;  // with other items
+        if (now_.ns % item_time_.ns != 0) return;
+        leader.report.last_work.items = {{"the deadly item", ""}};
+        return exit(leader, 128 + deadly_signal_);
+      case Fate::preempted:
+        ++counter_;
+        for (Process* p : all) {
+          p->report.last_work.items = {{std::to_string(counter_), ""}};
+          exit(*p, 128 + SIGKILL);
+        }
+        return;
+      default:
+        return end_job(kDoneStatus);
+    }
+  }
+
+  Random random_;
+  const Tampering tampering_;
+  const Fate fate_ = static_cast<Fate>(random_.below(static_cast<uint64_t>(Fate::count)));
+  const uint32_t nodes_ = 2 + static_cast<uint32_t>(random_.below(5));
+  const uint64_t broken_node_ = random_.below(2 * nodes_);  // its replacements never join
+  const Duration item_time_ = random_.chance(0.5) ? kTick : seconds(100);
+  const int deadly_signal_ = random_.chance(0.5) ? SIGKILL : SIGSEGV;
+  FailureHistory history_;
+  std::optional<JobPolicy> policy_;
+  std::map<uint32_t, Process> processes_;
+  std::map<uint32_t, Retry> retries_;
+  Membership membership_, last_read_;
+  Instant now_, fate_at_;
+  uint64_t counter_ = 0;
+  int common_crashes_ = 0;  // in this attempt; a single one may be an accident
+  bool is_over_ = false;
+  std::string flaw_;
+};
+
+TEST(JobPolicy, Under_random_faults_a_job_ends_only_and_exactly_as_it_should) {
+  for (uint64_t n = 0; n < (test::all_seeds() ? 3000 : 150); ++n) {
+    const uint64_t seed = test::first_seed() + n;
+    ASSERT_EQ(ModelJob(seed, {}).run(), "") << "HEMIOLA_FIRST_SEED=" << seed;
+  }
+}
+
+TEST(JobPolicy, The_oracle_notices_each_kind_of_wrong_decision) {
+  const auto finds = [](const std::string& flaw, const Tampering& tampering) {
+    return std::ranges::any_of(std::views::iota(0u, 300u), [&](uint64_t seed) {
+      return ModelJob(seed, tampering).run() == flaw;
+    });
+  };
+  EXPECT_TRUE(finds("killed while saving", {.patience = seconds(1)}));
+  EXPECT_TRUE(finds("late start", {.actions = [](auto& a) { a.start.clear(); }}));
+  EXPECT_TRUE(finds("early start", {.sight = [](auto& p) { p.report.advanced = true; }}));
+  EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.precedes_job = true; }}));
+  EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.report.last_work = {}; }}));
+  EXPECT_TRUE(finds("wrong exit code", {.sight = [](auto& p) { p.report.last_work = {}; }}));
+}
+
+TEST(JobPolicy, A_member_that_does_not_exit_is_killed_after_the_patience_or_a_second_signal) {
+  const ProcessState p{.precedes_job = true,
+                       .report = {.advanced = true, .finishing = true, .outcome = NodeOutcome{}},
+                       .running = true};
+  for (const bool signalled : {false, true}) {
+    FailureHistory history;
+    JobPolicy policy({1, true, seconds(100)}, history);
+    const auto kills_at = [&](double time) {
+      return !policy.update({&p, 1}, std::nullopt, Instant{} + seconds(time)).kill.empty();
+    };
+    EXPECT_FALSE(kills_at(0) || kills_at(99));
+    if (signalled) policy.on_second_signal();
+    EXPECT_TRUE(kills_at(signalled ? 99 : 102));
+  }
+}
+
+}  // namespace
+}  // namespace hemiola
