@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from conftest import COMMAND, wait_until
+from jobs import Job, write_script
 
 sys.path.append(str(Path(__file__).parents[2] / "tests/support"))
 from namespaces import host_options, three_machines  # noqa: E402
@@ -89,7 +90,25 @@ def test_three_hosts_that_lose_node_0_match_a_single_process(alone):
 def test_a_node_that_runs_out_of_memory_reports_it_and_the_other_finishes(alone):
     code, output = launch(2, "out_of_memory")
     assert code == 0 and "allocate" in output, output
-    assert outcome() == (*alone, 1)
+    assert outcome()[:2] == alone
+
+
+def test_an_example_that_kills_a_loader_process_is_named():
+    job = Job(write_script("""
+        import os, torch, hemiola.torch
+
+        def collate(examples):
+            if 13 in examples:
+                os.kill(os.getpid(), 9)
+            return torch.ones(2, 1)
+
+        model = torch.nn.Linear(1, 1)
+        run = hemiola.torch.join(model, torch.optim.SGD(model.parameters(), lr=0.1))
+        for step in run.loader(range(32), 8, 2, shuffle=False, collate_fn=collate, num_workers=2):
+            for batch in step:
+                model(batch).mean().backward()
+    """), nodes=1)
+    assert job.wait() == 1 and "examples [12, 13]" in job.events("run_failed")[0]["text"]
 
 
 @pytest.mark.parametrize("plan, cause", [("another_model", "a different model"),

@@ -15,7 +15,7 @@ from ..torch import Run, Step
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._exact_loader import ExactStep
 from ..torch._exact_run import ExactRun
-from ..torch._loader import load_examples
+from ..torch._loader import load_examples, note_examples
 from ..torch._prefetch import Prefetcher
 from ..torch._refusals import check_dataset
 from ..torch._seeds import derive_key, seed_generators
@@ -96,6 +96,7 @@ class _Epoch:
 
     def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
         number = self.numbers(step)[index]
+        note_examples(self.batches.indices[number])
         if not self._num_workers:
             return self.batches.load(number)
         self._prefetcher = self._prefetcher or Prefetcher(self.batches.load, self._num_workers)

@@ -5,6 +5,7 @@ batch's number. So any node can load any micro-batch, and no position in the dat
 """
 
 import abc
+import itertools
 import math
 from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
 from typing import Any, NamedTuple, SupportsFloat
@@ -12,12 +13,18 @@ from typing import Any, NamedTuple, SupportsFloat
 import numpy as np
 import torch
 
-from .._core import Error
+from .._core import Error, describe_work
 from ._prefetch import Prefetcher
 from ._refusals import check_at_least, check_dataset
 from ._seeds import derive_key, permutation, seed_generators
 
 Collate = Callable[[list[Any]], Any]
+
+
+def note_examples(indices: Sequence[int]) -> None:
+    """Lets the supervisor name these examples if the process ends while it works on them."""
+    shown = list(itertools.islice(indices, 65))
+    describe_work(f"examples {shown[:64]}" + (" and more" if shown[64:] else ""))
 
 
 def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | None) -> Any:
@@ -104,6 +111,7 @@ class Pass(abc.ABC):
     def load(self, step: Hashable, index: int,
              upcoming: Callable[[], Sequence[tuple[Hashable, int]]]) -> Any:
         """Returns a micro-batch. `upcoming` predicts the next ones, as (step, index)."""
+        note_examples(self._indices(step, index))
         if not self._loader.num_workers:
             return self._load((step, index))
         # Started anew in each pass, so that the processes see changes to the data set.
@@ -114,10 +122,13 @@ class Pass(abc.ABC):
         if self._prefetcher:
             self._prefetcher.close()
 
+    def _indices(self, step: Hashable, index: int) -> Sequence[int]:
+        positions = self.micro_batch(step, index)
+        return (positions if self._order is None
+                else self._order[positions.start:positions.stop].tolist())
+
     def _load(self, step_and_index: tuple[Any, int]) -> Any:
-        positions = self.micro_batch(*step_and_index)
-        indices = (positions if self._order is None
-                   else self._order[positions.start:positions.stop].tolist())
+        indices = self._indices(*step_and_index)
         seed_generators(derive_key(self.key, "load", *step_and_index))
         return load_examples(self._loader.dataset, indices, self._loader.collate_fn)
 

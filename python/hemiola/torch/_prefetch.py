@@ -25,17 +25,12 @@ class Prefetcher:
     """Calls `load(key)` in forked processes."""
 
     def __init__(self, load: Callable[[Any], Any], processes: int) -> None:
-        context = multiprocessing.get_context("fork")
+        self._load = load
         self._processes: dict[Connection, multiprocessing.process.BaseProcess] = {}
         self._loading: dict[Connection, Hashable] = {}
         self._loaded: dict[Hashable, tuple[Any, str | None]] = {}  # the data, or a traceback
         for _ in range(processes):
-            parent_end, child_end = context.Pipe()
-            process = context.Process(target=_serve, args=(load, child_end, os.getpid()),
-                                      daemon=True)
-            process.start()
-            child_end.close()
-            self._processes[parent_end] = process
+            self._start_process()
 
     def get(self, key: Hashable, upcoming: Sequence[Hashable]) -> Any:
         """Returns the data of `key`, and starts to load the keys that will probably follow."""
@@ -57,6 +52,15 @@ class Prefetcher:
             process.join()
             connection.close()
 
+    def _start_process(self) -> None:
+        context = multiprocessing.get_context("fork")
+        parent_end, child_end = context.Pipe()
+        process = context.Process(target=_serve, args=(self._load, child_end, os.getpid()),
+                                  daemon=True)
+        process.start()
+        child_end.close()
+        self._processes[parent_end] = process
+
     def _request(self, wanted: Sequence[Hashable]) -> None:
         idle = [connection for connection in self._processes if connection not in self._loading]
         missing = [key for key in dict.fromkeys(wanted)
@@ -71,17 +75,25 @@ class Prefetcher:
         for connection in list(self._loading):
             if connection in ready:
                 try:
-                    self._loaded[self._loading.pop(connection)] = connection.recv()
-                except (EOFError, OSError) as error:
-                    raise self._exit_error(connection) from error
-            elif not self._processes[connection].is_alive():  # its own children may hold the pipe
-                raise self._exit_error(connection)
+                    result = connection.recv()
+                except (EOFError, OSError):
+                    result = None, self._replace(connection)
+            elif self._processes[connection].is_alive():
+                continue
+            else:  # its own children may hold the pipe
+                result = None, self._replace(connection)
+            self._loaded[self._loading.pop(connection)] = result
 
-    def _exit_error(self, connection: Connection) -> RuntimeError:
-        process = self._processes[connection]
+    def _replace(self, connection: Connection) -> str:
+        """Returns the failure, which is raised only for the key that may have caused it."""
+        process = self._processes.pop(connection)
         process.join(timeout=1)
-        return RuntimeError(f"the loader process {process.pid} has stopped answering (exit code "
-                            f"{process.exitcode}); if memory has run out, lower num_workers")
+        failure = (f"the loader process {process.pid} has stopped answering (exit code "
+                   f"{process.exitcode}); if memory has run out, lower num_workers")
+        process.kill()
+        connection.close()
+        self._start_process()
+        return failure
 
 
 def _serve(load: Callable[[Any], Any], connection: Connection, parent: int) -> None:
