@@ -41,20 +41,6 @@ std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass,
   return share;
 }
 
-uint32_t prefix_with_begun_blocks(std::span<const uint32_t> unfinished, uint32_t workers,
-                                  std::optional<uint32_t> fixed_workers) {
-  // A worker's current block, and the one before it, whose report may have been lost.
-  constexpr size_t kBegunPerWorker = 2;
-  size_t prefix = std::min(unfinished.size(), kBegunPerWorker * workers);
-  if (fixed_workers) {
-    std::vector<size_t> seen(*fixed_workers);  // by worker: how many of its blocks have occurred
-    for (size_t i = 0; i < unfinished.size(); ++i) {
-      if (++seen[unfinished[i] % seen.size()] <= kBegunPerWorker) prefix = std::max(prefix, i + 1);
-    }
-  }
-  return static_cast<uint32_t>(prefix);
-}
-
 BlockScheduler::BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t workers,
                                uint32_t workers_per_node, ProgressLog progress_log)
     : plan_(std::move(plan)),

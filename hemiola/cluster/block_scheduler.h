@@ -17,7 +17,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <vector>
 
 #include "hemiola/cluster/grid.h"
@@ -37,15 +36,6 @@ std::vector<uint32_t> unfinished_blocks(uint32_t blocks, uint64_t seed, bool in_
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
                                   uint32_t workers, bool in_order = false,
                                   const ProgressLog& progress_log = {});
-
-// Returns n such that the blocks that a failed node may have begun are among the first n of
-// unfinished_blocks(). `workers` is at least the number of workers before the failure. If the pass
-// may have begun under fixed assignment, `fixed_workers` is their number at that time.
-//
-// REQUIRES: all nodes took blocks from one queue or had fixed shares, and each worker reported a
-// block as finished before it began the next one.
-uint32_t prefix_with_begun_blocks(std::span<const uint32_t> unfinished, uint32_t workers,
-                                  std::optional<uint32_t> fixed_workers);
 
 class BlockScheduler {
  public:

@@ -244,16 +244,5 @@ TEST(BlockScheduler, Different_plans_have_different_hashes) {
   EXPECT_NE(hash_of(*grid(4, 1)), hash);
 }
 
-TEST(BegunBlocks, With_one_queue_they_are_among_the_first_two_for_each_worker) {
-  const std::vector<uint32_t> unfinished = {0, 2, 4, 6, 8, 1, 3, 5};
-  EXPECT_EQ(prefix_with_begun_blocks(unfinished, 2, std::nullopt), 4U);
-  EXPECT_EQ(prefix_with_begun_blocks(unfinished, 5, std::nullopt), unfinished.size());
-}
-
-TEST(BegunBlocks, With_fixed_shares_they_include_the_first_two_of_each_share) {
-  const std::vector<uint32_t> unfinished = {0, 2, 4, 6, 8, 1, 3, 5};  // worker 1 has the odd ones
-  EXPECT_EQ(prefix_with_begun_blocks(unfinished, 2, 2), 7U);
-}
-
 }  // namespace
 }  // namespace hemiola

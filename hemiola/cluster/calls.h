@@ -50,9 +50,8 @@ struct NextBlock : ClusterCall {
   // pass then stays open and the workers may continue it, for example after a checkpoint. This has
   // no effect with `fixed`.
   bool requests_pause = false;
-  // The leader does not pause or stop the pass before it has assigned this many of its blocks under
-  // the current membership. This has no effect with `fixed`.
-  uint32_t urgent_blocks = 0;
+  // `done` also goes to the node with this node's backups, and is then as durable as the rows.
+  bool reports_to_backup = false;
 
   std::vector<uint32_t> blocks;  // out
   // Out: blocks are left, but the job is shutting down or pausing.

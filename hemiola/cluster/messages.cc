@@ -119,10 +119,9 @@ using AskLeaveFormat =
 Bytes AskLeave::encode() const { return AskLeaveFormat::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveFormat::read(body); }
 
-using WantBlockFormat =
-    WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,
-               &WantBlock::blocks, &WantBlock::plan_hash, &WantBlock::unfinished,
-               &WantBlock::max_blocks, &WantBlock::urgent_blocks>;
+using WantBlockFormat = WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass,
+                                   &WantBlock::seed, &WantBlock::blocks, &WantBlock::plan_hash,
+                                   &WantBlock::unfinished, &WantBlock::max_blocks>;
 Bytes WantBlock::encode() const { return WantBlockFormat::write(*this); }
 std::optional<WantBlock> WantBlock::decode(const Bytes& body) {
   return WantBlockFormat::read(body);

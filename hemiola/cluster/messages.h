@@ -192,8 +192,6 @@ struct WantBlock {
   uint64_t plan_hash = 0;
   uint32_t unfinished = 0;
   uint32_t max_blocks = 1;
-  // This lets the blocks that a failure has interrupted be repeated before the next checkpoint.
-  uint32_t urgent_blocks = 0;
 
   Bytes encode() const;
   static std::optional<WantBlock> decode(const Bytes& body);

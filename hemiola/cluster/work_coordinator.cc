@@ -79,7 +79,6 @@ std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockP
                                      Outbox& out) {
   if (knows_plan_of(pass)) return {};
   planned_pass_ = pass;
-  assigned_in_pass_ = 0;
   const uint64_t hash = hash_of(*plan);
   const uint32_t workers_per_node = membership_.members.front().workers;
   schedulers_.try_emplace(hash, std::move(plan), membership_.workers(), workers_per_node,
@@ -97,7 +96,7 @@ std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockP
 }
 
 std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
-  if ((stopping_ || paused_) && !is_urgent(want)) {
+  if (stopping_ || paused_) {
     refuse_block(want, out);
     return {};
   }
@@ -117,13 +116,8 @@ std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
   const auto given = scheduler().assign_blocks(want.worker, want.pass, want.seed, want.unfinished,
                                                want.max_blocks);
   assigned_.insert(given.begin(), given.end());
-  assigned_in_pass_ += given.size();
   out.send(node, Kind::give_block, GiveBlock{want.worker, want.pass, given}.encode());
   return {};
-}
-
-bool WorkCoordinator::is_urgent(const WantBlock& want) const {
-  return want.urgent_blocks > (planned_pass_ == want.pass ? assigned_in_pass_ : 0);
 }
 
 void WorkCoordinator::refuse_block(const WantBlock& want, Outbox& out) {
@@ -134,13 +128,7 @@ void WorkCoordinator::refuse_block(const WantBlock& want, Outbox& out) {
 
 void WorkCoordinator::stop(Outbox& out) {
   stopping_ = true;
-  for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) {
-    if (is_urgent(want)) {
-      waiting_for_plan_.push_back(want);
-    } else {
-      refuse_block(want, out);
-    }
-  }
+  for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) refuse_block(want, out);
 }
 
 void WorkCoordinator::on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {

@@ -56,11 +56,10 @@ class WorkCoordinator {
   // Returns true once all workers have finished.
   bool on_finished(WorkerId worker, Instant now);
 
-  // Refuses requests for blocks, except urgent ones (WantBlock::urgent_blocks), until the next sum
+  // Refuses requests for blocks until the next sum
   // is complete. If a worker was refused while blocks were left, the pass then continues.
   void pause() { paused_ = true; }
-  // Assigns no more blocks, under this membership or a later one, so that the workers finish. Only
-  // requests for urgent blocks are still served.
+  // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
 
   // Adds texts to the leader's heartbeat that name the nodes or workers that hold up a plan, a sum
@@ -70,8 +69,6 @@ class WorkCoordinator {
  private:
   BlockScheduler& scheduler() { return schedulers_.at(recent_plans_.back()); }
   bool knows_plan_of(uint32_t pass) const { return planned_pass_ && *planned_pass_ >= pass; }
-  // Whether the request must be served even during a pause or a stop.
-  bool is_urgent(const WantBlock& want) const;
   void refuse_block(const WantBlock& want, Outbox& out);
   // Sends out the result of a complete sum, unless reports of finished blocks are still missing.
   void announce_sum_if_due(Instant now, Outbox& out);
@@ -98,7 +95,6 @@ class WorkCoordinator {
   std::optional<uint32_t> planned_pass_;           // the latest pass whose plan is known
   std::vector<WantBlock> waiting_for_plan_;        // requests for a pass whose plan is unknown
   std::set<uint32_t> assigned_;                    // blocks that are assigned and not yet finished
-  size_t assigned_in_pass_ = 0;                    // how many blocks of planned_pass_ were assigned
   bool paused_ = false;
   bool stopping_ = false;
 

@@ -1,4 +1,4 @@
-// Tests how a pause or a stop treats requests for blocks that must not wait.
+// Tests how a pause or a stop treats requests for blocks.
 #include "hemiola/cluster/work_coordinator.h"
 
 #include <gtest/gtest.h>
@@ -7,9 +7,9 @@ namespace hemiola {
 namespace {
 
 // A leader with one worker, and a pass of ten blocks.
-class UrgentBlocks : public testing::Test {
+class BlockRequests : public testing::Test {
  protected:
-  UrgentBlocks() {
+  BlockRequests() {
     plan_->blocks.resize(10);
     work_.on_membership_changed(Instant{});
     work_.start(Instant{});
@@ -17,11 +17,10 @@ class UrgentBlocks : public testing::Test {
 
   void tell_plan() { EXPECT_EQ(work_.on_plan(0, plan_, out_), ""); }
 
-  void request_block(uint32_t urgent_blocks) {
+  void request_block() {
     const WantBlock want{.worker = WorkerId{0},
                          .blocks = static_cast<uint32_t>(plan_->blocks.size()),
-                         .plan_hash = hash_of(*plan_),
-                         .urgent_blocks = urgent_blocks};
+                         .plan_hash = hash_of(*plan_)};
     EXPECT_EQ(work_.on_want_block(want, out_), "");
   }
 
@@ -41,22 +40,19 @@ class UrgentBlocks : public testing::Test {
   Outbox out_;
 };
 
-TEST_F(UrgentBlocks, A_pause_begins_as_soon_as_they_have_been_assigned) {
+TEST_F(BlockRequests, A_pause_refuses_them) {
   tell_plan();
-  request_block(3);
+  request_block();
   work_.pause();
-  for (int i = 0; i < 3; ++i) request_block(3);
-  EXPECT_EQ(answers(), (std::vector<size_t>{1, 1, 1, 0}));
+  request_block();
+  EXPECT_EQ(answers(), (std::vector<size_t>{1, 0}));
 }
 
-TEST_F(UrgentBlocks, During_a_stop_only_a_request_for_them_waits_for_the_plan) {
-  request_block(1);
-  request_block(0);
+TEST_F(BlockRequests, A_stop_refuses_those_that_wait_for_the_plan) {
+  request_block();
+  EXPECT_TRUE(answers().empty());
   work_.stop(out_);
   EXPECT_EQ(answers(), (std::vector<size_t>{0}));
-  tell_plan();
-  request_block(1);
-  EXPECT_EQ(answers(), (std::vector<size_t>{0, 1, 0}));
 }
 
 }  // namespace

@@ -59,13 +59,18 @@ void WorkerCalls::on_job_over(bool ok, Outbox& out) {
 }
 
 // The second member is informed too, so that no block is repeated if the leader fails.
-void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out) {
+void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, bool to_backup,
+                              Outbox& out) {
   if (done.empty()) return;
   const BlocksDone message{pass, std::exchange(done, {})};
   const Bytes body = message.encode();
   ++block_reports_;
   for (size_t rank = 0; rank < membership_.nodes() && rank < 2; ++rank) {
     out.send(membership_.members[rank].node, Kind::blocks_done, body);
+  }
+  if (to_backup) {
+    const size_t backup = (membership_.rank_of(options_.self).value() + 1) % membership_.nodes();
+    if (backup >= 2) out.send(membership_.members[backup].node, Kind::blocks_done, body);
   }
   for (const BlockDone& block : message.blocks) {
     log_.add(pass, block);
@@ -77,15 +82,15 @@ void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
   HEMIOLA_CHECK(call.plan);
   call.blocks.clear();
   call.blocks_withheld = false;
-  report_done(call.pass, call.done, out);
+  report_done(call.pass, call.done, call.reports_to_backup, out);
   if (plan_ != call.plan) {
     plan_ = call.plan;
     plan_hash_ = hash_of(*plan_);
   }
   pending_.push_back({&call, now});
   const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
-  const WantBlock want{call.worker, call.pass,       call.seed,       blocks,
-                       plan_hash_,  call.unfinished, call.max_blocks, call.urgent_blocks};
+  const WantBlock want{call.worker, call.pass,       call.seed,      blocks,
+                       plan_hash_,  call.unfinished, call.max_blocks};
   out.send(leader(), Kind::want_block, want.encode());
 }
 
@@ -93,7 +98,7 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
   HEMIOLA_CHECK(call.plan);
   call.blocks.clear();
   call.blocks_withheld = false;
-  report_done(call.pass, call.done, out);
+  report_done(call.pass, call.done, call.reports_to_backup, out);
   const auto blocks = static_cast<uint32_t>(call.plan->blocks.size());
   const auto [found, is_first] = fixed_shares_.try_emplace(call.worker);
   FixedShare& share = found->second;
@@ -111,7 +116,7 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
 }
 
 ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
-  if (call.closes) report_done(*call.closes, call.done, out);
+  if (call.closes) report_done(*call.closes, call.done, false, out);
   pending_.push_back({&call, now});
   ReducePart part{call.worker, call.round, call.closes, call.values, call.blocks_withheld, {}};
   if (call.closes && call.worker == WorkerId{0}) part.restart_points = call.restart_points;

@@ -72,7 +72,7 @@ class WorkerCalls {
   };
 
   NodeId leader() const { return membership_.members[0].node; }
-  void report_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out);
+  void report_done(uint32_t pass, std::vector<BlockDone>& done, bool to_backup, Outbox& out);
   std::string describe_wait(const ClusterCall& call, const Heartbeat& leader_status) const;
 
   const ClusterOptions& options_;

@@ -64,7 +64,7 @@ void BlockClient::request() {
   call_.max_blocks = pass_.batches ? batch_ : 1;
   call_.unfinished = static_cast<uint32_t>(queue_.size());
   call_.requests_pause = asks_for_pause;
-  call_.urgent_blocks = pass_.urgent_blocks;
+  call_.reports_to_backup = pass_.one_at_a_time;
   call_.done.clear();
   const uint64_t safe = state_.safe_point();
   for (const FinishedBlock& finished : *finished_) {
@@ -96,12 +96,31 @@ std::optional<Work> BlockClient::next() {
   return work;
 }
 
-std::optional<Work> BlockClient::next_in_order() {
-  const size_t wanted = 1 + pass_.look_ahead;
-  while ((last_answer_ > 0 && queue_.size() < wanted) ||
-         (pass_.one_at_a_time && !finished_->empty())) {
+void BlockClient::report_durably() {
+  if (finished_->empty()) return;
+  state_.request_safe_point(true);
+  while (!finished_->empty()) {
     if (!in_flight_) request();
     receive();
+  }
+  // This is a round trip to the backup node, on the link that the report took.
+  state_.request_safe_point(true);
+}
+
+std::optional<Work> BlockClient::next_in_order() {
+  if (pass_.one_at_a_time) report_durably();
+  // This precedes the repeats, because the scheduler learns the plan from the leader's request.
+  const size_t wanted = 1 + pass_.look_ahead;
+  while (last_answer_ > 0 && queue_.size() < wanted) {
+    if (!in_flight_) request();
+    receive();
+  }
+  if (!repeats.empty()) {
+    queue_.push_front(repeats.front());
+    repeats.pop_front();
+  } else if (pauses_after_repeats) {
+    was_refused_ = true;
+    return std::nullopt;
   }
   if (queue_.empty()) return std::nullopt;
   const bool runs_out =

@@ -56,9 +56,9 @@ class BlockClient {
     size_t look_ahead = 0;  // how many blocks beyond the current one the worker wants to know
     // Sends the next request in advance even if blocks are not short.
     bool always_requests_ahead = false;
-    bool batches = true;         // may ask for several blocks at once if they are short
-    bool one_at_a_time = false;  // each block is reported before the next begins
-    uint32_t urgent_blocks = 0;  // this many are assigned before the pass may pause or stop
+    bool batches = true;  // may ask for several blocks at once if they are short
+    // A block begins only when no failure can cause the previous one to be repeated.
+    bool one_at_a_time = false;
   };
 
   // `port` is the worker's interface to its node, and `state` its access to the model. The time
@@ -96,12 +96,19 @@ class BlockClient {
   // in the pass `held_pass` skips it.
   std::set<uint32_t> held;
   uint32_t held_pass = 0;
+  // Half-done blocks of lost workers (stamps.h), which count as held. next() returns them first,
+  // even during a pause or a stop: a checkpoint must not contain one, because stamps are not
+  // restored.
+  std::deque<uint32_t> repeats;
+  // After `repeats`, next() acts as if the scheduler had refused, until the caller clears this.
+  bool pauses_after_repeats = false;
   // On the leader: the next request makes the scheduler pause the pass for a checkpoint.
   bool asks_for_pause = false;
 
  private:
   void receive();
   std::optional<Work> next_in_order();
+  void report_durably();
   // These implement next() if workers reserve columns (BlockPlan::workers_reserve_columns).
   std::optional<Work> next_in_reserved_column();
   // Asks for the first 16 columns in the queue, waits until it gets one of them, and moves that

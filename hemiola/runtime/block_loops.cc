@@ -46,6 +46,19 @@ void require_distinct_pairs_of_groups(const BlockPlan& plan) {
                   twice->first, twice->second));
 }
 
+// Concatenates the lists of all workers. A first sum tells each worker where its list ends.
+std::vector<uint32_t> all_gather(WorkerGeneration& generation, const std::vector<uint32_t>& own) {
+  const uint32_t self = generation.port.worker().value;
+  std::vector<double> ends(generation.place().workers());
+  std::fill(ends.begin() + self, ends.end(), static_cast<double>(own.size()));
+  ends = generation.sum(std::move(ends));
+  if (ends.back() == 0) return {};
+  std::vector<double> all(static_cast<size_t>(ends.back()));
+  std::ranges::copy_backward(own, all.begin() + static_cast<ptrdiff_t>(ends[self]));
+  all = generation.sum(std::move(all));
+  return {all.begin(), all.end()};
+}
+
 }  // namespace
 
 std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes) {
@@ -66,13 +79,6 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
     report_progress(generation, n);
   };
   examples_before_generation_.reset();
-  if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
-    joined_in_pass_ = generation.log().pass();
-  }
-  const History::Counts& counts = generation.log().history().counts();
-  const uint32_t nodes_gone = counts.lost + counts.left;
-  if (std::exchange(nodes_gone_, nodes_gone) != nodes_gone)
-    node_gone_in_pass_ = generation.log().pass();
   if (kind_ != Kind::copying) current_block_.reset();
   if (kind_ != Kind::copying || generation.catching_up()) finished_.clear();
   if (generation.node.first_pass || generation.was_concluded) return;
@@ -91,21 +97,57 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
 }
 
 void BlockLoops::share_held_blocks(WorkerGeneration& generation) {
-  std::vector<double> own;
+  std::vector<uint32_t> own;
   for (const FinishedBlock& finished : finished_) own.push_back(finished.block.block);
   if (current_block_) own.push_back(current_block_->work.block);
-  // A first sum tells each worker where its blocks end in the combined list of all workers' blocks.
-  // A second sum then fills that list.
-  const uint32_t self = generation.port.worker().value;
-  std::vector<double> ends(generation.place().workers());
-  std::fill(ends.begin() + self, ends.end(), static_cast<double>(own.size()));
-  ends = generation.sum(std::move(ends));
-  if (ends.back() == 0) return;
-  std::vector<double> all(static_cast<size_t>(ends.back()));
-  std::ranges::copy_backward(own, all.begin() + static_cast<ptrdiff_t>(ends[self]));
+  const std::vector<uint32_t> all = all_gather(generation, own);
   generation.blocks.held_pass = generation.log().pass();
-  for (const double block : generation.sum(std::move(all))) {
-    generation.blocks.held.insert(static_cast<uint32_t>(block));
+  generation.blocks.held = {all.begin(), all.end()};
+  if (declared_.has_stamps() && !all.empty()) plan_repeats(generation, !own.empty());
+}
+
+void BlockLoops::plan_repeats(WorkerGeneration& generation, bool in_loop) {
+  std::vector<double> loop(3);
+  if (in_loop) {
+    loop = {1, static_cast<double>(position_.counters.blocks_before),
+            static_cast<double>(plan_.blocks.size())};
+  }
+  loop = generation.sum(std::move(loop));
+  const auto first_block = static_cast<uint64_t>(loop[1] / loop[0]);
+  std::vector<bool> is_unfinished(static_cast<size_t>(loop[2] / loop[0]));
+  for (uint32_t b = 0; b < is_unfinished.size(); ++b) is_unfinished[b] = !generation.log().has(b);
+
+  std::vector<uint32_t> pairs;
+  for (const StampedBlock& stamp : rows_.own_stamps(generation, first_block, is_unfinished)) {
+    pairs.insert(pairs.end(), {stamp.worker, stamp.block});
+  }
+  pairs = all_gather(generation, pairs);
+  std::set<StampedBlock> unfinished;
+  for (size_t i = 0; i < pairs.size(); i += 2) unfinished.insert({pairs[i], pairs[i + 1]});
+
+  constexpr uint32_t kNoBlock = UINT32_MAX;
+  uint32_t own_block = finished_.empty() ? kNoBlock : finished_.front().block.block;
+  if (current_block_) own_block = current_block_->work.block;
+  pairs = all_gather(generation, {rows_.worker(), own_block});
+  std::map<uint32_t, std::optional<uint32_t>> held;
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    held[pairs[i]] = pairs[i + 1] == kNoBlock ? std::nullopt : std::optional(pairs[i + 1]);
+  }
+
+  Repeats repeats = assign_repeats(held, unfinished);
+  const std::vector<uint32_t>& own = repeats.blocks[rows_.worker()];
+  generation.blocks.repeats = {own.begin(), own.end()};
+  generation.blocks.pauses_after_repeats = repeats.need_pause;
+  for (const StampedBlock& stamp : unfinished) generation.blocks.held.insert(stamp.block);
+}
+
+void BlockLoops::prepare_stamps(WorkerGeneration& generation) {
+  if (generation.closed_last_pass) {
+    // Nobody pushes until every log has reached this pass, so no other pass has half-done blocks.
+    generation.sum({});
+  } else if (!generation.node.first_pass && generation.blocks.held.empty()) {
+    // No worker could describe the loop when the generation began, and none is busy with a block.
+    plan_repeats(generation, true);
   }
 }
 
@@ -135,10 +177,6 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   // Averaged replicas do not share AdaGrad's sums, and learn worse if they get the same blocks in
   // every pass.
   plan.stays = !config_.sync.averages() || config_.sync.average.rule.merges();
-  // The stamps (row_copies.h) of a failed node's block are valid only until another process uses
-  // that node's number (see ask_for_block()). If all nodes take blocks from one queue, such a block
-  // is repeated soon.
-  if (uses_stamps()) plan.stays = false;
   const TableSet& tables = generation.node.tables;
   // A worker must not hold a column while it waits for others in a round of averaging.
   plan.workers_reserve_columns = !generation.node.borrowed_replicas && !config_.sync.strict &&
@@ -154,26 +192,6 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   return std::make_shared<const BlockPlan>(std::move(plan));
 }
 
-// A resumed run cannot rely on the stamps of a block that was left half done, because stamps are
-// not restored from checkpoints. The blocks that a node may have begun before it failed or left are
-// therefore repeated before the pass is interrupted for a checkpoint.
-uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) const {
-  // A failed leader may have been one pass ahead of what the survivors know.
-  const bool may_have_half_done_blocks =
-      node_gone_in_pass_ && position_.pass <= *node_gone_in_pass_ + 1;
-  if (!uses_stamps() || !may_have_half_done_blocks || generation.was_concluded) return 0;
-  const ProgressLog& log = generation.log();
-  const auto unfinished = unfinished_blocks(static_cast<uint32_t>(plan_.blocks.size()), seed,
-                                            plan_.in_order, position_.pass, log);
-  const History::Counts& counts = log.history().counts();
-  const uint32_t nodes_before =
-      std::min(generation.place().nodes + counts.lost + counts.left, config_.max_nodes());
-  std::optional<uint32_t> fixed_workers;
-  if (config_.sync.strict) fixed_workers = config_.cluster.nodes * config_.cluster.workers;
-  return prefix_with_begun_blocks(unfinished, nodes_before * config_.cluster.workers,
-                                  fixed_workers);
-}
-
 void BlockLoops::open_pass(WorkerGeneration& generation) {
   rows_.abandon_average();
   generation.begin_new_work();
@@ -183,23 +201,19 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
   // of the pass, so a run that is resumed with more epochs equals one that was never interrupted.
   const uint32_t loops = position_.counters.block_loops;
   const uint32_t loop = evaluates && loops > 0 ? loops - 1 : loops;
-  // With stamps, a process that has just joined takes no blocks. Blocks therefore cannot be
-  // assigned to fixed workers once the membership has changed.
-  const bool membership_unchanged = generation.log().history().counts().changes == 0;
   const bool continues = generation.blocks.is_open(position_.pass);  // after a pause
   const uint64_t seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0));
   generation.blocks.open({.number = position_.pass,
                           .plan = plan_for(generation),
                           .seed = seed,
-                          .fixed = config_.sync.strict && (!uses_stamps() || membership_unchanged),
+                          .fixed = config_.sync.strict,
                           .look_ahead = evaluates           ? 0U
                                         : rotates           ? 2U
                                         : plan_.looks_ahead ? 1U
                                                             : 0U,
                           .always_requests_ahead = evaluates || rotates,
                           .batches = !evaluates && !uses_stamps(),
-                          .one_at_a_time = uses_stamps(),
-                          .urgent_blocks = urgent_blocks(generation, seed)},
+                          .one_at_a_time = uses_stamps()},
                          finished_);
   pass_opened_ = generation.port.now();
   if (evaluates || continues) return;
@@ -224,33 +238,18 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
   }
 }
 
-// Each row has only one stamp for each worker. A worker must not overwrite the stamp of a block
-// that may still be repeated, which is either its own last block or that of the failed process
-// whose worker number it has taken over.
-std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
-  if (plan_.blocks.empty()) return std::nullopt;
-  if (!uses_stamps()) return generation.blocks.next();
-  const bool on_leader = generation.place().self == NodeId{0};
-  if (joined_in_pass_ == position_.pass && !on_leader) return std::nullopt;
-  if (!finished_.empty()) generation.state->request_safe_point(true);
-  const auto work = generation.blocks.next();
-  // The leader's own report of a finished block survives a failure only once its successor has
-  // received it. A later round trip on the same link confirms that.
-  if (work && on_leader) generation.state->request_safe_point(true);
-  return work;
-}
-
 bool BlockLoops::take_block(WorkerGeneration& generation) {
   generation.meter.work.end();
   std::optional<PassTotals> totals = operations_.recorded(generation, loop_name());
   if (!totals && !generation.blocks.is_open(position_.pass)) {
     if (kind_ != Kind::copying) operations_.stop_if_requested(generation);
     discard_blocks_of_other_plan(generation);
+    if (uses_stamps()) prepare_stamps(generation);
     if (kind_ != Kind::evaluation) files_.take_snapshot(generation);
     open_pass(generation);
   }
   while (!totals) {
-    if (auto work = ask_for_block(generation)) {
+    if (auto work = plan_.blocks.empty() ? std::nullopt : generation.blocks.next()) {
       work->epoch = position_.epoch ? position_.epoch->index : position_.counters.block_loops;
       current_block_ = {*work, generation.port.now(), generation.blocked()};
       generation.meter.work.begin(
@@ -266,7 +265,9 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
     totals = try_to_close(generation);
     if (totals) break;
     operations_.stop_if_requested(generation);
-    files_.checkpoint_within_pass(generation);
+    if (!std::exchange(generation.blocks.pauses_after_repeats, false)) {
+      files_.checkpoint_within_pass(generation);
+    }
     open_pass(generation);
   }
   end_loop(generation, *totals);

@@ -106,17 +106,12 @@ class BlockLoops {
   // Returns plan_ with the fields that tell the scheduler how to assign blocks in this generation
   // (see BlockPlan), such as whether a block should go to the same node in every pass.
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
-  // How many blocks the scheduler must assign in this generation before the pass may pause for a
-  // checkpoint or stop. It is 0 unless uses_stamps(), and then covers the blocks that a node which
-  // has failed or left may have begun. `seed` determines the order of the blocks.
-  uint32_t urgent_blocks(WorkerGeneration& generation, uint64_t seed) const;
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.
   void discard_blocks_of_other_plan(WorkerGeneration& generation);
   // Gets the next block into current_block_. When all blocks are done, it ends the loop and
   // returns false.
   bool take_block(WorkerGeneration& generation);
-  std::optional<Work> ask_for_block(WorkerGeneration& generation);
   void finish_block(WorkerGeneration& generation, double examples);
   // Tries, together with all other workers, to record the pass as complete. Returns nothing if the
   // scheduler has held blocks back in order to pause for a checkpoint or to stop the job.
@@ -125,6 +120,10 @@ class BlockLoops {
   // Tells the other workers which blocks this one holds (see begin_generation()), and learns
   // theirs.
   void share_held_blocks(WorkerGeneration& generation);
+  // Divides the half-done blocks of the log's current pass among the workers. All of them call it
+  // before any pushes in the generation, and at least one is `in_loop`.
+  void plan_repeats(WorkerGeneration& generation, bool in_loop);
+  void prepare_stamps(WorkerGeneration& generation);
   void report_progress(WorkerGeneration& generation, size_t examples);  // to the progress display
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
   const char* loop_name() const;  // such as "the end of blocks()"; error messages use it
@@ -133,8 +132,7 @@ class BlockLoops {
   // program's memory, so a program with a replica gets the barriers.
   bool can_omit_barriers() const { return declared_.replicas().empty(); }
   // Whether the rows carry *stamps*, which record the blocks that have updated them, so that the
-  // updates of a repeated block are not applied twice (row_copies.h). The loop must then keep
-  // workers from overwriting the stamps of a block that may still be repeated.
+  // updates of a repeated block are not applied twice (stamps.h).
   bool uses_stamps() const { return kind_ == Kind::copying && declared_.has_stamps(); }
 
   const EngineConfig& config_;
@@ -164,13 +162,6 @@ class BlockLoops {
   Totals own_totals_;    // of this worker's blocks, for the progress display
   Totals totals_;
 
-  // The job's current pass when this process joined, or nothing if the job began with this process.
-  std::optional<uint32_t> joined_in_pass_;
-  bool has_had_generation_ = false;
-  // How many of the job's nodes have failed or left, and the job's current pass when this process
-  // learnt of the last one. In both cases the node abandons the block that it has begun.
-  uint32_t nodes_gone_ = 0;
-  std::optional<uint32_t> node_gone_in_pass_;
   // The number of examples that the job had processed, over all epochs, when the generation began.
   // It is used for the progress display.
   std::optional<double> examples_before_generation_;

@@ -303,7 +303,7 @@ std::vector<float> RowCopies::values(TableId table) {
   return all;
 }
 
-// The workers of a node take its partitions of a sparse table in turn.
+// The workers of a node take its partitions in turn.
 std::vector<PartitionView> RowCopies::own_partitions(WorkerGeneration& generation,
                                                      TableId table) const {
   const uint32_t workers = config_.cluster.workers;
@@ -353,6 +353,18 @@ bool RowCopies::stamp(std::span<float> stamps) {
   stamps[2 * worker_] = number;
   stamps[2 * worker_ + 1] = nth;
   return true;
+}
+
+std::set<StampedBlock> RowCopies::own_stamps(WorkerGeneration& generation, uint64_t first_block,
+                                             const std::vector<bool>& wanted) const {
+  std::set<StampedBlock> found;
+  for (TableId table{0}; table.value < declared_.tables().size(); ++table.value) {
+    if (!declared_.table(table).exact) continue;
+    for (const PartitionView& partition : own_partitions(generation, table)) {
+      collect_stamps(partition, declared_.table(table).length, first_block, wanted, found);
+    }
+  }
+  return found;
 }
 
 void RowCopies::add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,

@@ -34,6 +34,7 @@
 
 #include "hemiola/runtime/declarations.h"
 #include "hemiola/runtime/generation.h"
+#include "hemiola/runtime/stamps.h"
 #include "hemiola/runtime/worker_slot.h"
 #include "hemiola/table.h"
 #include "hemiola/table/client.h"
@@ -143,6 +144,10 @@ class RowCopies {
   // The block that the following pushes belong to. Block numbers do not restart in each epoch.
   void begin_block(uint64_t number) { block_ = number, pushed_in_block_ = 0; }
   void end_block() { block_.reset(); }
+  // collect_stamps() for this worker's share of its node's rows. Nobody may push meanwhile.
+  std::set<StampedBlock> own_stamps(WorkerGeneration& generation, uint64_t first_block,
+                                    const std::vector<bool>& wanted) const;
+  uint32_t worker() const { return worker_; }
 
  private:
   // The rows of one pull() or edit().

@@ -28,8 +28,6 @@ TEST(UserProgram, An_exact_table_has_each_push_once_whichever_node_fails) {
       << "negative control: without stamps some pushes count twice";
 }
 
-// The replacement of node 1 ends up alone, so it must take blocks, and overwrites the stamps of the
-// process that it replaces. The block that this process left unfinished must be repeated by then.
 TEST(UserProgram, An_exact_table_has_each_push_once_when_two_nodes_fail_in_one_epoch) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));

@@ -166,6 +166,8 @@ void Worker::once(const std::function<void()>& action) {
     const bool runs_action = query_generation([this](WorkerGeneration& generation) {
       if (generation.catching_up()) return false;
       if (!generation.was_concluded) operations.before_new_operation(generation);
+      // Survivors whose logs lacked "once()" could write a checkpoint with the action half done.
+      if (declared.has_stamps() && generation.closed_last_pass) generation.sum({});
       return generation.is_leader();
     });
     if (runs_action) {

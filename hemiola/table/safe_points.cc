@@ -22,8 +22,8 @@ void SafePoints::begin_commit() {
     if (!last_commit_) last_commit_ = context_.now;
     if (context_.now < *last_commit_ + interval) return context_.wake_at(*last_commit_ + interval);
   }
-  // The pong confirms that the backup node has received everything that was sent to it earlier. If
-  // this node is the leader, that includes the copy of the progress log.
+  // The pong confirms that the backup node has received everything that was sent to it earlier,
+  // including reports of finished blocks.
   if (urgent) {
     context_.frames.open(backup_node_of(context_.place.self, context_.place), Section::ping);
     ++pings_;

@@ -25,8 +25,8 @@ class SafePoints {
   bool is_safe(uint64_t point) const { return point <= safe_; }
 
   // A commit for which a worker waits also needs a pong from the backup node. Updates do not need
-  // it, but it tells a worker on the leader that its reports of finished blocks are on a second
-  // node.
+  // it, but it tells a worker that its reports of finished blocks have arrived there
+  // (NextBlock::reports_to_backup).
   void on_pong() { ++pongs_; }
   // Begins a commit if one is due. Call it before TableService::poll().
   void begin_commit();
