@@ -27,8 +27,9 @@ constexpr uint64_t kPrintEvery = 5000;
 constexpr int kMaxFailures = 10;
 // The factor by which faults may raise the loss of the last epoch.
 // The small "mf" job leaves its initial plateau only in its last epochs. A fault in its very first
-// steps can delay that, as other initial values can. That is probably why a rare seed exceeds the
-// factor.
+// steps can delay that, as other initial values can, so a rare seed exceeds the factor without a
+// defect. Seed 22213 ends with 0.370 instead of 0.195, but over 200 initial values its median loss
+// is 0.224 with the faults (at most 0.370), and 0.225 without (at most 0.354).
 constexpr double kToleratedLossRatio = 1.75;
 
 class Stopwatch {
