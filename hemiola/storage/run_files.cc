@@ -144,9 +144,10 @@ void write_file_of_run(const std::string& folder, std::string_view name, const s
 }
 
 void remove_report(const std::string& folder) {
-  if (!is_written_by_run(folder, record::kReportFile)) return;
   std::error_code ignored;
-  std::filesystem::remove(folder + "/" + std::string(record::kReportFile), ignored);
+  for (const std::string& name : record_and_report_in(folder)) {
+    if (name != record::kRecordFile) std::filesystem::remove(folder + "/" + name, ignored);
+  }
 }
 
 void remove_record_and_report(const std::string& folder) {

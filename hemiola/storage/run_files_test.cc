@@ -27,6 +27,17 @@ TEST(RunFiles, A_job_file_of_the_user_is_neither_replaced_nor_removed) {
   EXPECT_TRUE(files_of_run(folder.path("")).empty());
 }
 
+TEST(RunFiles, The_temporary_files_of_a_killed_leader_are_removed_with_its_report) {
+  const TempFolder folder;
+  const auto stale = {"report.html", "report.html.part12-0", "record.json.part12-0"};
+  const auto kept = {"record.json", "record.json.part-of-my-notes"};
+  for (const char* name : stale) folder.write(name, "");
+  for (const char* name : kept) folder.write(name, "");
+  remove_report(folder.path(""));
+  for (const char* name : stale) EXPECT_FALSE(folder.has(name)) << name;
+  for (const char* name : kept) EXPECT_TRUE(folder.has(name)) << name;
+}
+
 TEST(RunFiles, In_the_model_folder_only_files_that_a_run_writes_belong_to_the_run) {
   const TempFolder folder;
   std::filesystem::create_directory(folder.path("model"));

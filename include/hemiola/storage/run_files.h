@@ -31,7 +31,7 @@ void remove_job_of_run(const std::string& folder);
 // Writes record.json or report.html. Throws Error if it cannot, or if the first bytes of an
 // existing file show that no run has written it.
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text);
-// Removes report.html if a run has written it.
+// Removes report.html if a run has written it, and unfinished versions of it and of record.json.
 void remove_report(const std::string& folder);
 // Removes record.json and report.html, each only if a run has written it.
 void remove_record_and_report(const std::string& folder);
