@@ -437,6 +437,7 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool early = how == Concluded::early;
   if (early) fail_if_short_of_memory(generation);
   gather_finite_model(generation);
+  require_finite_program();
   if (!has_only_replayed(generation)) generation.begin_new_work();
   if (early || needs_last_checkpoint(generation)) write_last_checkpoint(generation);
   if (early && generation.place().nodes < config_.cluster.min_nodes) return;  // the job fails

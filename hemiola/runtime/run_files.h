@@ -101,7 +101,9 @@ class RunFiles {
   // Returns the program's serialised model and training state for a checkpoint. This function is
   // set only if the program keeps its model in its own memory instead of in Hemiola's tables of
   // parameters (step_loops.h).
+  // Both functions throw Error if that model is not finite, and neither communicates.
   std::function<ProgramState()> program_state;
+  std::function<void()> require_finite_program = [] {};
 
  private:
   // Whether this is a resumed run that has completed no operation beyond those in its checkpoint.

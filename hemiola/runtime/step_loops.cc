@@ -8,6 +8,7 @@
 
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
 #include "hemiola/runtime/run_report.h"
 
 namespace hemiola::runtime {
@@ -81,7 +82,9 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
     local_.apply_tally(sums, has_record ? &position_ : nullptr);
   };
   position.after_replay = [this] { load_state_if_reached(); };
+  files.require_finite_program = [this] { require_finite_model(); };
   files.program_state = [this] {
+    require_finite_model();
     StateNote note = note_of_position();
     note.restart_points.clear();  // they are in the checkpoint's progress log
     return ProgramState{model_.state_file, model_.save(), encode_state_note(note)};
@@ -182,6 +185,37 @@ uint64_t StepLoops::model_hash() const {
   uint64_t hash = 0;
   for (const auto& part : model_.save()) hash = mix(hash, hash_bytes(part));
   return hash;
+}
+
+std::string StepLoops::name_of_non_finite_input() const {
+  for (size_t tensor = 0; tensor < outcome_.largest.size(); ++tensor) {
+    if (outcome_.largest[tensor] == steps::kNotFinite) return model_.tensors[tensor].name;
+  }
+  const std::span<const float> values = model_.averaged.values;
+  return is_local() && !vec().all_finite(values.data(), values.size()) ? "averaged.values" : "";
+}
+
+bool StepLoops::last_step_was_finite() const {
+  const std::vector<double>& values = outcome_.totals.values;
+  return (values.empty() || std::isfinite(values[0])) && name_of_non_finite_input().empty();
+}
+
+void StepLoops::require_finite_model() {
+  if (pending_) return;
+  const std::string name =
+      model_.find_non_finite ? model_.find_non_finite() : name_of_non_finite_input();
+  if (name.empty()) {
+    finite_after_ = steps_done();
+    return;
+  }
+  const bool may_be_earlier = last_step_was_finite() && finite_after_;
+  throw Error(
+      fmt::format(
+          "training diverged: `{}` is NaN or infinite after step {}{}, so the model is not "
+          "saved; lower the learning rate, or look for extreme values in the data",
+          name, steps_done(),
+          may_be_earlier ? fmt::format(" (last found finite after step {})", *finite_after_) : ""),
+      ErrorCode::diverged);
 }
 
 std::optional<steps::HashPurpose> StepLoops::hash_purpose() const {
@@ -317,6 +351,7 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
   }
   operations_.require_outside_blocks("the next step");
   require_outside_step("the next step");
+  if (steps_done() % model_.check_every == 0 || !last_step_was_finite()) require_finite_model();
   if (const auto examples = local_.take_trained_examples()) {
     slot_.try_once([&](WorkerGeneration& generation) { replicas_.step(generation, *examples); },
                    save_before_end_);

@@ -112,6 +112,9 @@ class StepLoops {
   // Writes an emergency checkpoint. The node sets it before it closes the slot, if one is needed.
   std::function<void()> save_alone;
 
+  // Throws Error with the code `diverged` if the program's model is up to date and not finite.
+  void require_finite_model();
+
  private:
   // A state that this process has yet to load.
   struct Pending {
@@ -140,6 +143,9 @@ class StepLoops {
   std::optional<uint32_t> next_local_micro_batch();
   void require_outside_step(std::string_view name) const;
   void require_valid(const Contribution& contribution) const;
+  // What the engine itself can see: a result of the last step, or the averaged values.
+  std::string name_of_non_finite_input() const;
+  bool last_step_was_finite() const;
   void end_step(steps::StepOutcome outcome);
   void report_progress(WorkerGeneration& generation);
 
@@ -180,6 +186,7 @@ class StepLoops {
   uint32_t joins_before_step_ = 0;
   // This program has been in such an operation, and has not completed a step since.
   bool is_reference_for_new_processes_ = false;
+  std::optional<uint64_t> finite_after_;  // steps_done() when the model was last found finite
   double last_pause_ = 0;  // the time of the last pause, in seconds since the job began
 
   // A new process skips the loops that the job has finished. This flag says that the last

@@ -171,6 +171,7 @@ void Worker::once(const std::function<void()>& action) {
       return generation.is_leader();
     });
     if (runs_action) {
+      files.require_finite_program();  // once() is where a program saves its model
       meter.work.begin(WorkNote::Kind::once, 0, position.counters.blocks_before - 1);
       action();
       meter.work.end();

@@ -87,7 +87,11 @@ struct ExactModel {
   // A hash of the state, by which the engine finds and repairs workers whose state has drifted
   // because they round differently. The default is a hash of what `save` returns.
   std::function<uint64_t()> hash = {};
-  uint32_t check_every = 32;  // steps between two comparisons of the hashes
+  // Returns the name of a weight that is NaN or infinite, which ends the job, or an empty string.
+  // By default a gradient that is not finite counts as such a weight, so a program that skips these
+  // updates, as a loss scaler does, must set this.
+  std::function<std::string()> find_non_finite = {};
+  uint32_t check_every = 32;  // at most so many steps pass between two calls of these two functions
 
   SumPrecision precision = SumPrecision::fixed64;
   // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of frozen

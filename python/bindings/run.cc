@@ -151,7 +151,8 @@ void declare_exact_steps(Self self,
                          const std::vector<std::tuple<std::string, size_t, bool>>& tensors,
                          nb::object save, nb::object load, nb::object hash, uint32_t check_every,
                          const std::string& precision, const std::string& identity,
-                         const std::string& state_file, nb::handle averaged) {
+                         const std::string& state_file, nb::handle averaged,
+                         nb::object find_non_finite) {
   if (precision != "fixed64" && precision != "float32") {
     throw Error("precision must be \"fixed64\" or \"float32\", not \"" + precision + "\"");
   }
@@ -165,7 +166,8 @@ void declare_exact_steps(Self self,
     model.averaged =
         self.averaged_values(averaged[0], nb::cast<size_t>(averaged[1]), averaged[2], averaged[3]);
   }
-  self.declare_exact_steps(std::move(model), std::move(save), std::move(load), std::move(hash));
+  self.declare_exact_steps(std::move(model), std::move(save), std::move(load), std::move(hash),
+                           std::move(find_non_finite));
 }
 
 bool contribute(Self self, const nb::list& tensors, uint64_t examples, double weight,
@@ -189,7 +191,7 @@ bool contribute(Self self, const nb::list& tensors, uint64_t examples, double we
 void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker
       .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
-           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
+           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(), nb::arg())
       .def("contribute", contribute);
   worker.def("steps", [](Self self, uint64_t count) {
     return self.open_loop([&](Run&) { return self.exact().steps(count); }, kSameValue);

@@ -134,7 +134,7 @@ AveragedValues PythonWorker::averaged_values(nb::handle array, size_t statistics
 }
 
 void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::object load,
-                                       nb::object hash) {
+                                       nb::object hash, nb::object find_non_finite) {
   model.save = [this, function = keep(std::move(save))] {
     return call_back([&] {
       std::vector<std::span<const std::byte>> parts;
@@ -169,6 +169,9 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
           [&]() -> uint64_t { return PyLong_AsUnsignedLongLongMask(nb::int_(function()).ptr()); });
     };
   }
+  model.find_non_finite = [this, function = keep(std::move(find_non_finite))] {
+    return call_back([&] { return nb::cast<std::string>(function()); });
+  };
   call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });
 }
 

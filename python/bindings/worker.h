@@ -141,7 +141,8 @@ class PythonWorker {
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
   // As Run::exact_steps(). `save` returns a sequence of buffers, and `hash` may be None.
-  void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
+  void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash,
+                           nb::object find_non_finite);
   // Throws Error before declare_exact_steps().
   ExactSteps& exact();
   // REQUIRES: a call of the engine is in progress.

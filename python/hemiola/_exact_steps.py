@@ -15,6 +15,14 @@ class AveragedValues(NamedTuple):
     copy_to_model: Callable[[], object] | None = None
 
 
+def find_non_finite_array(parts: Iterable[Any]) -> str:
+    """Names the first array of floats in a saved state that is not finite, or returns ""."""
+    for number, part in enumerate(parts):
+        if isinstance(part, np.ndarray) and part.dtype.kind == "f" and not np.isfinite(part).all():
+            return f"save()[{number}]"
+    return ""
+
+
 class ExactSteps:
     def __init__(self, engine: Engine):
         self._engine = engine

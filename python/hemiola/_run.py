@@ -24,7 +24,7 @@ from . import _exit, _means, _state
 from ._core import Error
 from ._engine import Engine, whole_number
 from ._events import EventCallback
-from ._exact_steps import AveragedValues, ExactSteps
+from ._exact_steps import AveragedValues, ExactSteps, find_non_finite_array
 from ._parameter_server.declarations import RowOptimizer
 from ._parameter_server.table import (KeySampler, Table, declare_replica, number_of,
                                       prefetch_tables, pull_tables, push_tables)
@@ -503,7 +503,8 @@ class Run:
                      hash: Callable[[], int] | None = None, check_every: int = 32,
                      precision: str = "fixed64", identity: str = "",
                      state_file: str = "state.bin",
-                     averaged: AveragedValues | None = None) -> ExactSteps:
+                     averaged: AveragedValues | None = None,
+                     find_non_finite: Callable[[], str] | None = None) -> ExactSteps:
         """Declares a model that is trained in exact steps, as ExactModel does in C++.
 
         `tensors` has the name and size of each summed tensor, and whether it is averaged. `save`
@@ -513,7 +514,8 @@ class Run:
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))
                                           for name, size, averaged in tensors],
                           save, load, hash, whole_number(check_every, "check_every"), precision,
-                          identity, state_file, averaged)
+                          identity, state_file, averaged,
+                          find_non_finite or (lambda: find_non_finite_array(save())))
         self._save_exact_state = save
         return ExactSteps(self._engine)
 

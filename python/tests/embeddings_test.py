@@ -326,8 +326,8 @@ def test_an_unsupported_configuration_raises_an_error_that_names_the_cause(join)
 
 
 @pytest.mark.parametrize("mistake, cause", [
-    ("rows", "NaN"), ("dense", "NaN|finite"), ("replace", "'1.bias'"), ("unfreeze", "'1.weight'"),
-    ("break", "break")])
+    ("rows", "step 1: .*NaN"), ("dense", "step 1: .*NaN"), ("replace", "'1.bias'"),
+    ("unfreeze", "'1.weight'"), ("break", "break")])
 def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake, cause):
     model = nn.Sequential(Embedding("e", 2), nn.Linear(2, 1))
     model[1].weight.requires_grad_(False)

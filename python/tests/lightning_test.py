@@ -380,3 +380,18 @@ def test_lightning_does_not_handle_sigterm_before_the_join_or_after_the_training
     trainer.validate(module, verbose=False)
     trainer.strategy.run.finish()
     assert len(handlers) >= 3 and set(handlers) == {own_handler}
+
+
+def test_weights_that_are_not_finite_replace_no_checkpoint():
+    class Spoil(pl.Callback):
+        def on_train_batch_end(self, trainer, module, *_):
+            if trainer.global_step == 2:
+                next(module.parameters()).data.fill_(torch.nan)
+
+    saver = pl.callbacks.ModelCheckpoint("kept", "{step}", every_n_train_steps=1)
+    trainer = program.make(callbacks=[Spoil(), saver])
+    with pytest.raises(hemiola.Error) as raised:
+        trainer.fit(program.Classifier())
+    trainer.strategy.run._end(raised.value)
+    assert raised.value.code == "diverged"
+    assert [path.name for path in Path("kept").iterdir()] == ["step=1.ckpt"]

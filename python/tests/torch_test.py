@@ -575,3 +575,29 @@ def test_a_buffer_that_starts_at_infinity_cannot_change(join):
 def test_a_tuple_of_tensors_is_not_collated_as_a_data_set_of_two_examples(join):
     with pytest.raises(hemiola.Error, match="collate_fn"):
         list(join(nn.Linear(1, 1)).shard((torch.zeros(8), torch.ones(8)), 4, collate_fn=list))
+
+
+@pytest.mark.parametrize("scheme", ["exact", "gossip"])
+def test_training_ends_after_the_step_that_makes_a_weight_nan(join, scheme):
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
+    run = join(model, optimizer, scheme=scheme)
+    with pytest.raises(hemiola.Error, match="`weight` .* after step 3,") as raised:
+        for step in run.loader(torch.tensor([[1], [1], [torch.nan], [1]]), 1, 1, shuffle=False):
+            for x in step:
+                model(x).sum().backward()
+            optimizer.step()
+    assert raised.value.code == "diverged" and step.number == 2
+
+
+@pytest.mark.parametrize("name, value, is_saved", [
+    ("weight", torch.inf, False), ("running_mean", torch.nan, False), ("bias", torch.nan, False),
+    ("weight", 3e38, True), ("running_mean", -torch.inf, True), ("bias", -torch.inf, True)])
+def test_save_refuses_values_that_are_not_finite_except_for_masks(join, name, value, is_saved):
+    model = nn.BatchNorm1d(2)
+    model.bias.data[0] = -torch.inf
+    run = join(model)
+    getattr(model, name).data.fill_(value)
+    with suppress(hemiola.Error):
+        run.save("model.safetensors")
+    assert os.path.exists("model.safetensors") == is_saved

@@ -281,3 +281,20 @@ def test_the_lora_example_trains_and_saves_an_adapter():
     before, after = (logs["eval_loss"] for logs in state["log_history"] if "eval_loss" in logs)
     assert after < before
     assert os.path.getsize("lora/adapter_model.safetensors") < 2_000_000
+
+
+def test_weights_that_are_not_finite_replace_no_checkpoint():
+    class Spoil(transformers.TrainerCallback):
+        def on_step_end(self, args, state, control, model, **_):
+            if state.global_step == 2:
+                next(p for p in model.parameters() if p.requires_grad).data.fill_(torch.nan)
+
+    trainer = program.make(max_steps=3, eval_on_start=False, eval_strategy="no", save_steps=1,
+                           load_best_model_at_end=False)
+    trainer.remove_callback(transformers.EarlyStoppingCallback)
+    trainer.add_callback(Spoil())
+    with pytest.raises(hemiola.Error) as raised:
+        trainer.train()
+    trainer.run._end(raised.value)
+    assert raised.value.code == "diverged"
+    assert [path.name for path in Path().glob("*/checkpoint-*")] == ["checkpoint-1"]

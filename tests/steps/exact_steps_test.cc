@@ -283,7 +283,8 @@ ExactSteps declare_value(Run& run, float& value) {
   return run.exact_steps(
       {.tensors = {{"value", 1}},
        .save = [bytes] { return std::vector<std::span<const std::byte>>{bytes}; },
-       .load = [bytes](auto saved) { std::ranges::copy(saved, bytes.begin()); }});
+       .load = [bytes](auto saved) { std::ranges::copy(saved, bytes.begin()); },
+       .find_non_finite = [&value] { return std::isfinite(value) ? "" : "value"; }});
 }
 
 // Adds 1 to the value in each step, and leaves the loop when the value reaches `limit`.

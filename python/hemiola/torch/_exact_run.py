@@ -52,7 +52,8 @@ class ExactRun(Run):
                 check_every=check_every, state_file="state.safetensors",
                 precision=precision or ("float32" if replica else "fixed64"),
                 identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
-                averaged=replica.averaged_values() if replica else None)
+                averaged=replica.averaged_values() if replica else None,
+                find_non_finite=training_state.find_non_finite)
         except BaseException as error:
             self._engine.close(error)
             raise

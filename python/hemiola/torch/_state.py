@@ -22,6 +22,13 @@ from ._structure import decode, encode
 _SMALL_STATE_BYTES = 64 * 1024
 
 
+def _may_be_non_finite(tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
+    """Selects tensors by their sums, which need no memory but may overflow. float8 has no sum."""
+    return {name: tensor.detach().to_dense() for name, tensor in tensors.items()
+            if (tensor.is_floating_point() or tensor.is_complex()) and tensor.element_size() > 1
+            and not tensor.detach().sum().isfinite()}
+
+
 class TrainingState:
     """The parameters that change, the buffers, the optimizers and the program's other objects."""
 
@@ -36,6 +43,9 @@ class TrainingState:
         self.optimizers = optimizers
         self._optimizer_states = Optimizers(model, optimizers)
         self._objects = objects
+        initial = _may_be_non_finite(self.parameters.trainable | self.buffers.by_name()).items()
+        self._began_with_infinity = {name for name, tensor in initial if tensor.isinf().any()}
+        self._began_with_nan = {name for name, tensor in initial if tensor.isnan().any()}
         self._modules_with_extra_state = list(modules_with_extra_state(model).values())
         for thing in objects:
             if isinstance(thing, torch.amp.GradScaler):
@@ -70,6 +80,19 @@ class TrainingState:
         tensors = self._model_tensors()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ _safetensors.hash_tensors(tensors.values())
+
+    def find_non_finite(self) -> str:
+        """Returns the name of a tensor that training has spoilt, or "".
+
+        Infinities serve as masks, in buffers and in the parameters that had some at join().
+        """
+        for name, tensor in _may_be_non_finite(self.parameters.trained()).items():
+            if (tensor.isnan() if name in self._began_with_infinity else ~tensor.isfinite()).any():
+                return name
+        for name, tensor in _may_be_non_finite(self.buffers.by_name()).items():
+            if name not in self._began_with_nan and tensor.isnan().any():
+                return name
+        return ""
 
     def save(self) -> list[bytes | np.ndarray]:
         """Returns the file in parts, which share the memory of the tensors."""

@@ -10,9 +10,10 @@ import collections
 import dataclasses
 import itertools
 from collections.abc import Generator, Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
+from ..._core import Error
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step
@@ -29,6 +30,17 @@ _TARGET_BLOCKS = 64
 # Indices for Run.add() and Run.totals(). From _FIRST_SCHEDULE on, each Schedule has one,
 # which counts the steps for which its end_step() returned True.
 _LOSS, _EXAMPLES_WITH_LOSS, _STEPS, _FIRST_SCHEDULE = range(4)
+
+
+@contextmanager
+def _naming_divergence(step: Step) -> Iterator[None]:
+    """Adds the number of the step, which the tables do not know, to their error."""
+    try:
+        yield
+    except Error as error:
+        if error.code == "diverged":
+            error.args = (f"step {step.number + 1}: {error}",)
+        raise
 
 
 @dataclasses.dataclass
@@ -131,7 +143,8 @@ class TableLoader(Loader):
         run.add(1, _STEPS)
         for number, schedule in enumerate(self._training.schedules):
             run.add(schedule.end_step(), _FIRST_SCHEDULE + number)
-        run.step(step.examples)
+        with _naming_divergence(step):
+            run.step(step.examples)
 
     def _end_pass(self) -> None:
         """Moves the per-step schedulers to the end of the pass, and logs the mean loss.
@@ -186,6 +199,7 @@ class _TableStep(Step):
                         in itertools.zip_longest(sums, self._values, fillvalue=0.0)]
         if self.total_weight > 0:
             self.has_trained = tables.has_gradients or gradients.exist
-            tables.push(share.fraction / self.total_weight)
+            with _naming_divergence(self):
+                tables.push(share.fraction / self.total_weight)
             gradients.assign()
             self.means = tuple(total / self.total_weight for total in sums)
