@@ -23,6 +23,8 @@ namespace {
 constexpr Duration kLeadershipValidFor = seconds(1);
 // A run that is asked to stop evaluates its model for at most this long.
 constexpr Duration kFinalEvaluationLimit = seconds(3);
+// Each attempt may write a whole model, but a request to stop is noticed only between pauses.
+constexpr Duration kLongestDiskPause = seconds(5);
 constexpr size_t kRecentBlockCosts = 1 << 16;
 
 std::optional<Error> error_of(const std::function<void()>& attempt) {
@@ -48,6 +50,11 @@ bool wait_for_checkpoint(WorkerGeneration& generation) {
   Checkpoints* checkpoints = generation.node.checkpoints;
   return checkpoints && checkpoints->wait_until_written(generation.place(), generation.port,
                                                         generation.sum_function());
+}
+
+bool has_last_checkpoint(WorkerGeneration& generation) {
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  return generation.any(generation.is_leader() && checkpoints && checkpoints->totals().has_last);
 }
 
 bool make_room_on_disk(WorkerGeneration& generation) {
@@ -159,6 +166,23 @@ void for_each_local_part(WorkerGeneration& generation, const Evaluation& evaluat
     if (!keeps_copies) generation.state->evaluation().release_rows();
   }
   if (keeps_copies) generation.state->evaluation().release_rows();
+}
+
+bool DiskWait::is_over(WorkerGeneration& generation) const {
+  return generation.stopping() || (until_ && generation.port.now() >= *until_);
+}
+
+void DiskWait::pause(WorkerGeneration& generation, std::string_view why) {
+  if (!until_) {
+    until_ = generation.port.now() + patience_;
+    generation.warn(fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)", why,
+                                text_of(patience_)));
+    if (RunReport* report = generation.report()) {
+      report->events().emit(WaitingForDiskSpace{patience_.seconds()});
+    }
+  }
+  generation.port.sleep(next_pause_);
+  next_pause_ = std::min(next_pause_ + seconds(1), kLongestDiskPause);
 }
 
 bool RunFiles::uses_snapshot(const WorkerGeneration& generation) const {
@@ -281,6 +305,17 @@ void RunFiles::write_last_checkpoint(WorkerGeneration& generation) {
   } while (wait_for_checkpoint(generation) && make_room_on_disk(generation));
 }
 
+std::optional<Error> RunFiles::ensure_last_checkpoint(WorkerGeneration& generation) {
+  if (has_last_checkpoint(generation)) return std::nullopt;
+  write_last_checkpoint(generation);
+  if (has_last_checkpoint(generation)) return std::nullopt;
+  const std::string text =
+      "the last checkpoint could not be written to " + generation.node.checkpoints->folder();
+  if (wait_for_checkpoint(generation))
+    return Error(text + ": the disk is full", ErrorCode::disk_full);
+  return Error(text + "; the warnings above say why");
+}
+
 // The first worker of each node saves the model. The other workers wait, so that no row changes
 // meanwhile. Returns this node's error, if there was one.
 std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_t epoch) const {
@@ -340,27 +375,18 @@ bool RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
 // has failed, in which case that node ends the job.
 bool RunFiles::retry_on_all_workers(WorkerGeneration& generation,
                                     const std::function<std::optional<Error>()>& attempt) const {
-  const Duration patience = config_.cluster.patience;
-  const Instant until = generation.port.now() + patience;
-  for (bool is_retry = false, is_waiting = false;; is_retry = true) {
+  DiskWait wait(config_.cluster.patience);
+  for (bool is_retry = false;; is_retry = true) {
     const std::optional<Error> error = attempt();
     if (!generation.any(error.has_value())) return true;
     const bool full = generation.any(error && error->code() == ErrorCode::disk_full);
-    if (full ? !is_waiting && make_room_on_disk(generation) : !is_retry) continue;
-    if (!full || generation.any(generation.port.now() >= until) || generation.stopping()) {
+    if (full ? !wait.has_begun() && make_room_on_disk(generation) : !is_retry) continue;
+    if (!full || generation.any(wait.is_over(generation))) {
       if (error) throw *error;
       return false;
     }
-    if (!std::exchange(is_waiting, true)) {
-      generation.warn(
-          fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
-                      error ? error->what() : "another node cannot write because a disk is full",
-                      text_of(patience)));
-      if (RunReport* report = generation.report()) {
-        report->events().emit(WaitingForDiskSpace{patience.seconds()});
-      }
-    }
-    generation.port.sleep(seconds(1));
+    wait.pause(generation,
+               error ? error->what() : "another node cannot write because a disk is full");
   }
 }
 
@@ -397,9 +423,7 @@ void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
   const auto load = load_if_short_of_memory(generation, declared_.replication_factor());
   if (!load) return;
   write_last_checkpoint(generation);
-  const Checkpoints* checkpoints = generation.node.checkpoints;
-  const bool saved =
-      generation.any(generation.is_leader() && checkpoints && checkpoints->totals().has_last);
+  const bool saved = has_last_checkpoint(generation);
   throw Error(fmt::format("the tables have outgrown the memory: {}; {}", load->advice(),
                           saved ? "a checkpoint was written, so continue from it with --resume"
                                 : "no checkpoint was written"),
@@ -469,6 +493,10 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   if (saves && !retry_on_all_workers(generation, [&] { return try_to_save(generation, epoch); }))
     return;
   wait_for_checkpoint(generation);
+  // A stopped run promises that it can resume, and a program's own model may be in no other file.
+  if (generation.node.checkpoints && (early || (program_state && !has_only_replayed(generation)))) {
+    retry_on_all_workers(generation, [&] { return ensure_last_checkpoint(generation); });
+  }
   // The node's record reaches the leader before the sums in publish_summary() do.
   record::SendRecord send_record;
   if (generation.node.is_recorded && generation.is_first_of_node())

@@ -41,6 +41,22 @@ double examples_done_in(const ProgressLog& log);
 void for_each_local_part(WorkerGeneration& generation, const Evaluation& evaluation,
                          const std::function<void(uint32_t part)>& evaluate_part);
 
+// Paces the attempts to write to a full disk, for at most `patience` from the first pause.
+class DiskWait {
+ public:
+  explicit DiskWait(Duration patience) : patience_(patience) {}
+
+  bool has_begun() const { return until_.has_value(); }
+  // A job that was asked to stop does not wait.
+  bool is_over(WorkerGeneration& generation) const;
+  void pause(WorkerGeneration& generation, std::string_view why);
+
+ private:
+  const Duration patience_;
+  std::optional<Instant> until_;
+  Duration next_pause_ = seconds(1);
+};
+
 // Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
 // worker.
 class RunFiles {
@@ -113,6 +129,8 @@ class RunFiles {
   Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
+  // Writes it again unless it is on disk. All workers get the same result.
+  std::optional<Error> ensure_last_checkpoint(WorkerGeneration& generation);
   // Whether rows may have been lost since the last evaluation, or the model has a part of an epoch
   // that the run has not completed. All workers must call it.
   bool has_outdated_metrics(WorkerGeneration& generation) const;

@@ -158,11 +158,32 @@ StepLoops& Worker::add_exact_steps(ExactModel model) {
                        files, replicas, meter);
 }
 
+bool Worker::try_action(const std::function<void()>& action, DiskWait& wait) {
+  files.require_finite_program();  // once() is where a program saves its model
+  std::optional<Error> disk_error;
+  try {
+    action();
+  } catch (const Error& error) {
+    if (error.code() != ErrorCode::disk_full) throw;
+    disk_error = error;
+  }
+  std::cout.flush();  // the action's output must not be lost if this process fails
+  std::fflush(stdout);
+  if (!disk_error) return true;
+  slot.try_once([&](WorkerGeneration& generation) {
+    if (wait.is_over(generation)) throw *disk_error;
+    wait.pause(generation, disk_error->what());
+  });
+  return false;
+}
+
 void Worker::once(const std::function<void()>& action) {
   operations.run({"once()"});
-  rows.begin_block(position.counters.blocks_before++);
+  const uint64_t block = position.counters.blocks_before++;
+  DiskWait wait(setup.engine().cluster.patience);
   const auto was_run = [](std::span<const double> sums) { return sums[0] > 0; };
   for (bool done = false; !done;) {
+    rows.begin_block(block);
     const bool runs_action = query_generation([this](WorkerGeneration& generation) {
       if (generation.catching_up()) return false;
       if (!generation.was_concluded) operations.before_new_operation(generation);
@@ -170,19 +191,13 @@ void Worker::once(const std::function<void()>& action) {
       if (declared.has_stamps() && generation.closed_last_pass) generation.sum({});
       return generation.is_leader();
     });
-    if (runs_action) {
-      files.require_finite_program();  // once() is where a program saves its model
-      meter.work.begin(WorkNote::Kind::once, 0, position.counters.blocks_before - 1);
-      action();
-      meter.work.end();
-      std::cout.flush();  // the action's output must not be lost if this process fails
-      std::fflush(stdout);
-    }
+    if (runs_action) meter.work.begin(WorkNote::Kind::once, 0, block);
+    const bool has_run = runs_action && try_action(action, wait);
+    if (runs_action) meter.work.end();
     // If the leader has failed, it may have left the action half done. No checkpoint is written
     // before the next leader has repeated it, because a resumed run could count its pushes twice.
-    done = was_run(operations.run({.name = "the end of once()",
-                                   .values = {runs_action ? 1.0 : 0.0},
-                                   .has_succeeded = was_run}));
+    done = was_run(operations.run(
+        {.name = "the end of once()", .values = {has_run ? 1.0 : 0.0}, .has_succeeded = was_run}));
   }
   rows.end_block();
 }

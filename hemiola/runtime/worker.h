@@ -96,6 +96,8 @@ class Worker {
   std::optional<StepLoops> steps;  // set by add_exact_steps()
 
  private:
+  // Runs the action of once(). Returns false, after a pause, if it has found the disk full.
+  bool try_action(const std::function<void()>& action, DiskWait& wait);
   // A process that replaces a failed one reruns the program to catch up with the other processes.
   // If it reads a table on the way, it would get newer values than they did. This function is then
   // called, and makes the node leave the job. Throws Error instead if fewer than

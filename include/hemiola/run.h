@@ -199,6 +199,7 @@ class Run {
   // another. An export by these keys can thus miss rows, unlike the model that finish() saves.
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
+  // It is also repeated, for up to cluster.patience_s, while it throws ErrorCode::disk_full.
   void once(const std::function<void()>& action);
   // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every). If
   // that setting is "none", it only warns.

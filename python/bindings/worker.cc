@@ -115,7 +115,11 @@ void PythonWorker::state(const std::string& name, nb::object save, nb::object lo
 }
 
 void PythonWorker::once(nb::handle function) {
-  call_for_effect([&](Run& run) { run.once([&] { call_back([&] { function(); }); }); });
+  const auto action = [&] {
+    const auto disk_error = call_back([&] { return nb::cast<std::string>(function()); });
+    if (!disk_error.empty()) throw Error(disk_error, ErrorCode::disk_full);
+  };
+  call_for_effect([&](Run& run) { run.once(action); });
 }
 
 void PythonWorker::replica(const std::string& name, nb::handle array, size_t statistics) {

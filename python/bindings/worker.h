@@ -133,6 +133,7 @@ class PythonWorker {
   void leave(uint64_t loop);
 
   void state(const std::string& name, nb::object save, nb::object load);
+  // `function` returns an error message if it has found the disk full, or else an empty string.
   void once(nb::handle function);
   // As Run::replica(). The array's memory is held until close().
   void replica(const std::string& name, nb::handle array, size_t statistics);

@@ -22,7 +22,8 @@ import numpy as np
 
 from . import _exit, _means, _state
 from ._core import Error
-from ._engine import Engine, whole_number
+from ._engine import Engine, describe, whole_number
+from ._errors import is_disk_full
 from ._events import EventCallback
 from ._exact_steps import AveragedValues, ExactSteps, find_non_finite_array
 from ._parameter_server.declarations import RowOptimizer
@@ -361,10 +362,19 @@ class Run:
         return self._engine.call("owned_keys", number_of(table, self._engine))
 
     def once(self, function: Callable[[], object]) -> None:
-        """One worker calls `function` while the others wait. If its node fails, another does."""
-        def call_and_flush() -> None:
-            function()
+        """One worker calls `function` while the others wait. If its node fails, another does.
+
+        If it fails on a full disk, it is called again for up to cluster.patience_s.
+        """
+        def call_and_flush() -> str:
+            try:
+                function()
+            except Exception as error:
+                if not is_disk_full(error):
+                    raise
+                return describe(error)
             _exit.flush_output()  # the output must not be lost if this process fails
+            return ""
         self._engine.call("once", call_and_flush)
 
     def checkpoint(self) -> None:

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 from pathlib import Path
 
 import numpy_program
@@ -195,3 +196,28 @@ def test_a_job_that_cannot_continue_without_a_node_saves_first(solo, setting):
     assert job.wait() == 75 and job.events("checkpoint_saved")
     assert Job(PROGRAM, env={"RESUME": "runs/numpy_program/1"}).wait() == 0
     assert results() == {0: solo}
+
+
+@pytest.fixture
+def small_disk():
+    disk = Path("disk").absolute()
+    disk.mkdir()
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", disk]).returncode != 0:
+        pytest.skip("needs the right to mount a tmpfs")
+    yield disk
+    subprocess.run(["umount", "--lazy", disk], check=True)
+
+
+@pytest.mark.parametrize("ending, file", [
+    ("run.finish()", "checkpoints/*/manifest.json"), ("run.save('disk/run/weights')", "weights")])
+def test_the_trained_weights_wait_for_room_on_a_full_disk(small_disk, ending, file):
+    job = Job(write_script(f"""
+        import os, hemiola
+        run = hemiola.join()
+        run._exact_steps([], save=lambda: [bytes(500_000)], load=len)
+        for epoch in run.epochs(1):
+            run.once(lambda: os.system("cat /dev/zero > disk/fill"))
+        {ending}"""), nodes=2, options=["--out", "disk/run"])
+    job.wait_for("waiting_for_disk_space")
+    (small_disk / "fill").unlink()
+    assert job.wait() == 0 and list(small_disk.glob(f"run/{file}"))

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <filesystem>
 
 #include "hemiola/runtime/programs_for_test.h"
 
@@ -76,6 +77,42 @@ TEST(Divergence, A_weight_that_is_spoilt_between_steps_reaches_no_file_and_fails
     }
     simulate(resuming(in_folder(folder)), Adding{.at_end = expect_trained});
   }
+}
+
+TEST(LastCheckpoint, A_job_that_cannot_write_it_neither_finishes_nor_counts_as_stopped) {
+  for (const bool stops : {false, true}) {
+    const test::TempFolder folder;
+    std::stop_source stop;
+    Config config = in_folder(folder, {.nodes = 2, .simulation = {.ns_per_example = 1e6}});
+    config.stop = stop.get_token();
+    config.listener = [&](const RunEvent& event) {
+      if (!std::holds_alternative<EpochFinished>(event)) return;
+      std::filesystem::remove_all(folder.path("run/checkpoints"));
+      folder.write("run/checkpoints", "a file in the place of the folder");
+      if (stops) stop.request_stop();
+    };
+    expect_error("the last checkpoint", [&] { simulate(config, Adding{}); });
+    if (stops)
+      expect_error("the last checkpoint", [&] {
+        std::filesystem::remove_all(folder.path("run"));
+        config.stop = (stop = {}).get_token();
+        simulate(config, Counting{.epochs = 20});
+      });
+  }
+}
+
+TEST(Once, An_action_is_repeated_while_the_disk_is_full_until_the_patience_ends) {
+  int failures_left = 3;
+  const Adding saving{.at_end = [&](hemiola::Run& run, float&) {
+    run.once([&] {
+      if (failures_left-- > 0) throw Error("no room", ErrorCode::disk_full);
+    });
+  }};
+  const Config config = silent({.nodes = 2, .settings = {"cluster.patience_s=20"}});
+  simulate(config, saving);
+  EXPECT_EQ(failures_left, -1);
+  failures_left = 100;
+  expect_error(ErrorCode::disk_full, [&] { simulate(config, saving); });
 }
 
 }  // namespace
