@@ -60,8 +60,9 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
     case Kind::want_block: {
       const auto want = WantBlock::decode(message.body);
       if (!want || !owns(from, want->worker)) return false;
-      const std::string error = work_.on_want_block(*want, out);
-      if (!error.empty()) end(Result::failed, error, now, out);
+      if (const auto other = work_.on_want_block(*want, out)) {
+        on_other_data(other->node, other->error, now, out);
+      }
       return true;
     }
     case Kind::reduce_part: {
@@ -115,9 +116,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
     for (const auto& [node, data] : ready_) {
       const std::string mismatch = judge_data(node, data, options_.self, own->second);
-      if (mismatch.empty()) continue;
-      if (membership_.begun) return remove(node, mismatch, now, out, Result::failed);
-      return end(Result::failed, mismatch, now, out);
+      if (!mismatch.empty()) return on_other_data(node, mismatch, now, out);
     }
   }
   work_.on_ready(ready);
@@ -171,8 +170,14 @@ void Coordinator::send_start(Instant now, Outbox& out) {
 void Coordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now,
                           Outbox& out) {
   if (phase_ != Phase::running) return;
-  const std::string error = work_.on_plan(pass, std::move(plan), out);
-  if (!error.empty()) end(Result::failed, error, now, out);
+  if (const auto other = work_.on_plan(pass, std::move(plan), out)) {
+    on_other_data(other->node, other->error, now, out);
+  }
+}
+
+void Coordinator::on_other_data(NodeId node, const std::string& error, Instant now, Outbox& out) {
+  if (membership_.begun) return remove(node, error, now, out, Result::failed);
+  end(Result::failed, error, now, out);
 }
 
 void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out) {

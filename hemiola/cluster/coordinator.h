@@ -111,6 +111,7 @@ class Coordinator {
   // Messages, and the start and end of work: coordinator.cc.
   // on_member_message() returns false if the message is invalid.
   bool on_member_message(const Envelope& message, Instant now, Outbox& out);
+  void on_other_data(NodeId node, const std::string& error, Instant now, Outbox& out);
   void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
   void send_start(Instant now, Outbox& out);
   void on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out);

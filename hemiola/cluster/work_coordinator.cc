@@ -75,8 +75,8 @@ void WorkCoordinator::start(Instant now) {
   unfinished_assigned_ = 0;
 }
 
-std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
-                                     Outbox& out) {
+std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_plan(
+    uint32_t pass, std::shared_ptr<const BlockPlan> plan, Outbox& out) {
   if (knows_plan_of(pass)) return {};
   planned_pass_ = pass;
   const uint64_t hash = hash_of(*plan);
@@ -90,12 +90,13 @@ std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockP
     recent_plans_.pop_front();
   }
   for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) {
-    if (std::string error = on_want_block(want, out); !error.empty()) return error;
+    if (auto other = on_want_block(want, out)) return other;
   }
   return {};
 }
 
-std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
+std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_want_block(const WantBlock& want,
+                                                                         Outbox& out) {
   if (stopping_ || paused_) {
     refuse_block(want, out);
     return {};
@@ -108,10 +109,10 @@ std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
   const auto blocks = static_cast<uint32_t>(scheduler().plan().blocks.size());
   if (want.pass == *planned_pass_ &&
       (want.blocks != blocks || want.plan_hash != scheduler().plan_hash())) {
-    return fmt::format(
-        "{} splits the training data into {} blocks and {} into {}{}: are the data files the same?",
-        name_of(node), want.blocks, name_of(options_.self), blocks,
-        want.blocks == blocks ? " different blocks" : "");
+    return OtherPlan{node, fmt::format("{} splits the training data into {} blocks and {} into "
+                                       "{}{}: are the data files the same?",
+                                       name_of(node), want.blocks, name_of(options_.self), blocks,
+                                       want.blocks == blocks ? " different blocks" : "")};
   }
   const auto given = scheduler().assign_blocks(want.worker, want.pass, want.seed, want.unfinished,
                                                want.max_blocks);

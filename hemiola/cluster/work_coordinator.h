@@ -42,10 +42,16 @@ class WorkCoordinator {
   // Keeps the history from counting the node as failed.
   void on_left_before_work(NodeId node) { left_before_work_.insert(node); }
 
-  // These return an error that must end the job, or an empty string.
-  [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
-                                    Outbox& out);
-  [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
+  // A node that has asked for blocks of another plan than the leader's, and has got none.
+  struct OtherPlan {
+    NodeId node;
+    std::string error;
+  };
+  [[nodiscard]] std::optional<OtherPlan> on_plan(uint32_t pass,
+                                                 std::shared_ptr<const BlockPlan> plan,
+                                                 Outbox& out);
+  [[nodiscard]] std::optional<OtherPlan> on_want_block(const WantBlock& want, Outbox& out);
+  // Returns an error that must end the job, or an empty string.
   [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
 
   bool covers(const ReducePart& part) const { return reducer_.covers(part); }

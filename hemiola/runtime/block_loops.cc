@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/run_report.h"
 
@@ -151,7 +152,7 @@ void BlockLoops::prepare_stamps(WorkerGeneration& generation) {
   }
 }
 
-void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose) {
+void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose, const std::string& data) {
   slot_.until_done([&](WorkerGeneration& generation) {
     // With exact steps, loops over blocks do not train.
     if (purpose == Purpose::evaluation || declared_.exact_steps()) {
@@ -164,6 +165,7 @@ void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose) {
   // was already past them, or the reverse. The two loops over blocks must then have different
   // hashes even if their plans are equal, so that one does not inherit the other's finished blocks.
   plan_hash_ = static_cast<double>((hash_of(plan_) >> 32) + position_.ended_epoch_loops);
+  if (!data.empty()) plan_hash_ += static_cast<double>(hash_bytes(data) >> 32);
   plan_examples_ = plan_.examples();
   files_.loop_examples = kind == Kind::evaluation ? 0 : plan_examples_;
   own_totals_ = {};
@@ -230,6 +232,13 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
     return done.second.size() >= kFirstSumInBlock && done.second[kPlanInBlock] == plan_hash_;
   };
   if (std::ranges::all_of(generation.log().done(), of_this_plan)) return;
+  if (generation.is_newcomer()) {
+    generation.fail(
+        Error(fmt::format("this new process has {} examples in {} blocks, which are not those that "
+                          "the job is working "
+                          "on; all nodes must have the same data and options",
+                          plan_examples_, plan_.blocks.size())));
+  }
   operations_.discard_pass(generation);
   if (RunReport* report = generation.report()) {
     report->events().text(
@@ -363,8 +372,10 @@ void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals
   }
 }
 
-void BlockLoops::open_examples(size_t count, size_t size, Purpose purpose) {
-  const std::string arguments = fmt::format(" of {} examples in blocks of {}", count, size);
+void BlockLoops::open_examples(size_t count, size_t size, Purpose purpose,
+                               const std::string& data) {
+  const std::string arguments = fmt::format(" of {} examples in blocks of {}{}", count, size,
+                                            data.empty() ? "" : " (" + data + ")");
   if (size == 0 || size > UINT32_MAX || count / size >= kMaxBlocks) {
     throw Error(fmt::format(
         "blocks(){}: a block must have 1 to {} examples, and a loop must have fewer than {} blocks",
@@ -377,7 +388,7 @@ void BlockLoops::open_examples(size_t count, size_t size, Purpose purpose) {
   for (size_t first = 0; first < count; first += size) {
     plan.blocks.push_back({static_cast<uint32_t>(std::min(size, count - first))});
   }
-  open(Kind::copying, std::move(plan), purpose);
+  open(Kind::copying, std::move(plan), purpose, data);
 }
 
 std::optional<Examples> BlockLoops::next_examples() {

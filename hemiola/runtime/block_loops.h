@@ -68,7 +68,7 @@ class BlockLoops {
   // The copying level. open_examples() begins a loop over `count` examples in blocks of `size`.
   // `purpose` is training or evaluation. next_examples() finishes the current block and returns the
   // example indices of the next one, or nullopt when the loop is over.
-  void open_examples(size_t count, size_t size, Purpose purpose);
+  void open_examples(size_t count, size_t size, Purpose purpose, const std::string& data);
   std::optional<Examples> next_examples();
 
   // The zero-copy level. If the plan divides `table` into groups of rows, of which each block uses
@@ -100,7 +100,7 @@ class BlockLoops {
   };
 
   // Begins a loop of the program.
-  void open(Kind kind, BlockPlan plan, Purpose purpose);
+  void open(Kind kind, BlockPlan plan, Purpose purpose, const std::string& data = {});
   // Prepares this worker to ask the scheduler for the loop's blocks in this generation.
   void open_pass(WorkerGeneration& generation);
   // Returns plan_ with the fields that tell the scheduler how to assign blocks in this generation

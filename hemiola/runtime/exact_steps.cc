@@ -8,12 +8,12 @@
 
 namespace hemiola {
 
-Loop<uint64_t> ExactSteps::steps(uint64_t count) {
+Loop<uint64_t> ExactSteps::steps(uint64_t count, std::string data) {
   const auto cursor = std::make_shared<runtime::StepLoops::Cursor>();
   return Loop<uint64_t>(
-      [loops = loops_, cursor, count, begun = false]() mutable {
+      [loops = loops_, cursor, count, data = std::move(data), begun = false]() mutable {
         return std::exchange(begun, true) ? loops->next_step(*cursor)
-                                          : loops->first_step(*cursor, count);
+                                          : loops->first_step(*cursor, count, data);
       },
       [loops = loops_, cursor] { loops->leave_steps(*cursor); });
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/run_report.h"
 
@@ -109,6 +110,16 @@ std::pair<ProgressLog, Duration> WorkerGeneration::current_log() {
   Begin now;
   port.call(now);
   return {std::move(now.log), now.elapsed};
+}
+
+void WorkerGeneration::fail(const std::exception& error) {
+  Fail call;
+  call.text = exception_text(error);
+  call.code = code_of(error);
+  call.node_only = dynamic_cast<const Error*>(&error) == nullptr ||
+                   (call.code == ErrorCode::invalid_input && is_newcomer());
+  port.call(call);
+  throw JobEnded(call.text);
 }
 
 void WorkerGeneration::defer_rebalancing() {

@@ -100,6 +100,7 @@ struct NodeGeneration {
   uint32_t first_epoch = 0;
   // The job begins in this generation, and not from a checkpoint or a saved model.
   bool has_initial_values = false;
+  bool joined_running_job = false;  // this process, in this or an earlier generation
   // Whether the run's results are on disk, and if so whether the job stopped early.
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
   // For each worker of this node, its times and counters in earlier generations.
@@ -126,6 +127,12 @@ class WorkerGeneration {
   // Worker 0 runs on the leader, and does the work that only the leader does.
   bool is_leader() const { return port.worker().value == 0; }
   bool is_first_of_node() const { return port.worker() == place().first_worker(); }
+  // Whether this process has joined a running job, and an older one is left to carry on.
+  bool is_newcomer() const { return node.joined_running_job && place().self != NodeId{0}; }
+  // Reports a failure and throws JobEnded, so the program cannot catch it and go on. An Error ends
+  // the job, because every worker would throw it, unless it is about a newcomer's input. Otherwise
+  // only this node leaves, if the others can continue.
+  [[noreturn]] void fail(const std::exception& error);
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
   // Shows a warning to the user. Only the leader's call has an effect, so all workers may call it.
   void warn(std::string_view line) const;

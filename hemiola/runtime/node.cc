@@ -247,6 +247,7 @@ void Node::open_run(bool joins_later) {
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
   if (!std::exchange(has_had_membership_, true)) {
+    joined_running_job_ = membership.begun;
     if (!driver_.simulated &&
         (join_run(config_, membership.run, attachment_.flags) || config_.has_external_store())) {
       enter_folder();
@@ -304,6 +305,7 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   generation.archive = checkpoints_ ? &archive_ : nullptr;
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
   generation.has_initial_values = !membership.begun && !resumed_;
+  generation.joined_running_job = joined_running_job_;
   generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
   if (setup_.config.saves_model && setup_.config.writes_files && declared().has_model()) {
     const Description& description = declared().description();

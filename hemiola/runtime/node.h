@@ -154,6 +154,7 @@ class Node {
 
   Attachment attachment_;
   bool has_had_membership_ = false;  // renew() has been called
+  bool joined_running_job_ = false;
   // The run's folder. It is unset in simulations, in runs without a folder, and until this node has
   // learned which folder the run uses.
   std::optional<RunFolder> folder_;

@@ -46,6 +46,22 @@ Error Operations::mismatch(std::string_view call) const {
       position_.pass + 1, call, worker_));
 }
 
+void Operations::fail_unless_like_leader(WorkerGeneration& generation,
+                                         const std::string& call) const {
+  const double length =
+      generation.sum({generation.is_leader() ? static_cast<double>(call.size()) : 0})[0];
+  std::vector<double> characters(static_cast<size_t>(length));
+  if (generation.is_leader()) characters.assign(call.begin(), call.end());
+  std::string leaders_call;
+  for (const double c : generation.sum(std::move(characters))) leaders_call += static_cast<char>(c);
+  // The workers that differ never take part in this sum, so it ends with the generation.
+  if (call == leaders_call) generation.sum({});
+  generation.fail(Error(fmt::format(
+      "collective operation {} is {} in worker {}, but {} on the leader: all workers must call the "
+      "collective operations in the same order, with the same data",
+      position_.pass + 1, call, worker_, leaders_call)));
+}
+
 PassTotals Operations::advance(PassTotals totals) {
   ++position_.pass;
   position_.counters.last_pass_ended = totals.ended;
@@ -125,7 +141,7 @@ bool Operations::synchronise(WorkerGeneration& generation, const std::string& ca
   std::vector<double> sums = {1, hash_of_name(call), position_.changed ? 1.0 : 0.0};
   std::ranges::copy(rows_.adam_counts(), std::back_inserter(sums));
   sums = generation.sum(std::move(sums));
-  if (!all_have_called(sums, call)) throw mismatch(call);
+  if (!all_have_called(sums, call)) fail_unless_like_leader(generation, call);
   rows_.share_adam_counts(std::span(sums).subspan(3));
   // With exact steps, only the steps count as training, and they keep their own records.
   const bool replicas_changed = averages && replicas_.average(generation) && !generation.node.steps;

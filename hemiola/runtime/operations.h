@@ -166,6 +166,10 @@ class Operations {
   bool skip_if_next(WorkerGeneration& generation, std::string_view name);
   void warn_of_large_state(const WorkerGeneration& generation);
   void warn_of_large_results(const WorkerGeneration& generation, size_t new_values);
+  // All workers call this if their calls differ. Those that agree with the leader repeat theirs in
+  // the next generation, if the job survives the failure of the others.
+  [[noreturn]] void fail_unless_like_leader(WorkerGeneration& generation,
+                                            const std::string& call) const;
   Error mismatch(std::string_view call) const;  // reports that not all workers have called `call`
 
   const uint32_t worker_;

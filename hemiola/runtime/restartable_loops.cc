@@ -119,6 +119,12 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
       while (operations_.skip_last_changes(generation)) continue;
       return;
     }
+    // A restart point from before a resume may have another count than the job has now.
+    if (generation.is_newcomer() && restored->count != wanted &&
+        seconds(restored->counters.last_pass_ended) > generation.log().history().resumed_at) {
+      throw Error(fmt::format("this new process has a loop of {} epochs, but the job has {}",
+                              wanted, restored->count));
+    }
     report_records(generation);
     state.iteration = restored->iteration;
     // A loop that has ended continues only if the program now asks for another number of epochs,

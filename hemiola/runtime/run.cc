@@ -175,9 +175,10 @@ void Run::commit(std::string_view name, const char* file, int line) {
   worker_.loops.commit(name.empty() ? fmt::format("{}:{}", file, line) : std::string(name));
 }
 
-Loop<Examples> Run::blocks(size_t count, size_t size, Purpose purpose) {
-  return Loop<Examples>([&blocks = worker_.blocks, count, size, purpose, begun = false]() mutable {
-    if (!std::exchange(begun, true)) blocks.open_examples(count, size, purpose);
+Loop<Examples> Run::blocks(size_t count, size_t size, Purpose purpose, std::string data) {
+  return Loop<Examples>([&blocks = worker_.blocks, count, size, purpose, data = std::move(data),
+                         begun = false]() mutable {
+    if (!std::exchange(begun, true)) blocks.open_examples(count, size, purpose, data);
     return blocks.next_examples();
   });
 }

@@ -27,17 +27,6 @@ void warn_of_changed_pass(WorkerGeneration& generation, const LoopState& saved, 
 constexpr uint32_t kFirstLoopOfSteps = 2u << 30;
 constexpr uint32_t kMaxMicroBatches = 1 << 20;
 
-// Reports the error directly to the job instead of throwing it into the program, so that the error
-// keeps its code whatever the program does with exceptions.
-[[noreturn]] void fail_with(WorkerGeneration& generation, const Error& error, bool only_this_node) {
-  Fail fail;
-  fail.text = error.what();
-  fail.code = error.code();
-  fail.node_only = only_this_node;
-  generation.port.call(fail);
-  throw JobEnded(fail.text);
-}
-
 uint32_t joins_so_far(const WorkerGeneration& generation) {
   return generation.log().history().counts().joined;
 }
@@ -47,7 +36,7 @@ void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
   try {
     generation.port.call(call);
   } catch (const Error& error) {
-    fail_with(generation, error, false);
+    generation.fail(error);
   }
   generation.idle = generation.idle + (generation.port.now() - start);
 }
@@ -156,7 +145,7 @@ void StepLoops::load_pending_state(WorkerGeneration& generation) {
             "{}; resume with the same data and batch size, and with at least as many epochs",
             note.open.step, steps_done()),
         ErrorCode::incompatible);
-    fail_with(generation, error, false);
+    generation.fail(error);
   }
   if (!is_at_position) {
     const Error error(fmt::format(
@@ -164,7 +153,7 @@ void StepLoops::load_pending_state(WorkerGeneration& generation) {
         "collective operations, not {} and {}); run the same program with the same batch sizes, "
         "and register the variables that determine its control flow as state",
         note.open.step, note.pass, steps_done(), position_.pass));
-    fail_with(generation, error, true);
+    generation.fail(error);
   }
   model_.load(pending_->state.span());
   outcome_ = note.last_step;
@@ -234,6 +223,7 @@ steps::Arrival StepLoops::arrival(WorkerGeneration& generation) const {
     arrival.model_hash = {model_hash(), *purpose};
   }
   arrival.wants_pause = checkpoint_is_overdue(generation);
+  if (current_.is_open) arrival.loop = current_.description;
   return arrival;
 }
 
@@ -283,7 +273,8 @@ void StepLoops::require_outside_step(std::string_view name) const {
                   name, steps_done() + 1));
 }
 
-std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
+std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count,
+                                              const std::string& data) {
   operations_.require_outside_blocks("steps()");
   require_outside_step("steps()");
   if (count > UINT32_MAX) {
@@ -292,6 +283,10 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
   loop = {.number = position_.counters.step_loops++, .count = static_cast<uint32_t>(count)};
   loop.id = loop.number +
             (position_.in_restartable_loop ? RestartPoint::kFirstInnerLoop : kFirstLoopOfSteps);
+  loop.description = fmt::format("{} steps", count);
+  if (position_.epoch)
+    loop.description += fmt::format(" in one of {} epochs", position_.epoch->count);
+  if (!data.empty()) loop.description += " (" + data + ")";
   bool was_left = false;
   slot_.until_done([&](WorkerGeneration& generation) {
     const auto restored = loops_.restore(generation, loop.id);

@@ -63,6 +63,7 @@ class StepLoops {
     bool is_open = false;  // it has begun and not yet ended
     // Identifies the loop's epoch: the size of position_.records (one per epoch) when it began.
     size_t epoch_records = 0;
+    std::string description = {};  // for Arrival::loop
   };
 
   // `model` has the program's functions that save and load its state, and `sync` says how workers
@@ -80,7 +81,7 @@ class StepLoops {
   void fetch_state(WorkerGeneration& generation);
 
   // Both return the index of the step that begins, or nothing if the loop is over.
-  std::optional<uint64_t> first_step(Cursor& loop, uint64_t count);
+  std::optional<uint64_t> first_step(Cursor& loop, uint64_t count, const std::string& data);
   std::optional<uint64_t> next_step(Cursor& loop);
   // Called when the program's loop object is destroyed. If it is still open, the program has left
   // it with `break`.

@@ -8,23 +8,9 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/runtime/run_report.h"
 
 namespace hemiola::runtime {
-namespace {
-
-// An Error ends the whole job, because every worker would throw the same one. After any other
-// exception only this node leaves, if the others can continue.
-void report_failure(WorkerPort& port, const std::exception& error) {
-  Fail call;
-  call.text = exception_text(error);
-  call.node_only = dynamic_cast<const Error*>(&error) == nullptr;
-  call.code = code_of(error);
-  port.call(call);
-}
-
-}  // namespace
 
 void rethrow_unless_error(const std::exception_ptr& failure) {
   try {
@@ -75,8 +61,8 @@ void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
   } catch (const JobEnded&) {  // the generation ended before it was offered to the program
   } catch (const std::exception& error) {
     try {
-      report_failure(port, error);
-    } catch (const std::exception&) {  // the job has ended already
+      generation.fail(error);
+    } catch (const std::exception&) {  // it is reported, or the job has ended already
     }
   }
   rows.end_generation();
@@ -107,10 +93,7 @@ void Worker::fail(const std::exception& error) {
   if (!slot.was_used()) return host_.on_declaration_failed(error);
   try {
     // A change of the membership can discard the report, so it is sent in every generation.
-    slot.until_done([&](WorkerGeneration& generation) {
-      report_failure(generation.port, error);
-      throw JobEnded("this worker has failed");
-    });
+    slot.until_done([&](WorkerGeneration& generation) { generation.fail(error); });
   } catch (const Error&) {  // the job is over
   }
 }

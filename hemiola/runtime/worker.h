@@ -48,9 +48,7 @@ class Worker {
   void run_program(const std::function<void(Run&)>& work);
   // Waits for all workers, and saves the model and a summary of the training's results.
   Result finish();
-  // Reports that the program has failed. An Error ends the whole job. After any other exception
-  // only this node leaves, provided that the job is set up to survive its failure and at least
-  // `cluster.min_nodes` nodes (a setting) remain. Returns when the job is over for this node.
+  // Reports a failure as WorkerGeneration::fail() does. Returns when the job is over for this node.
   // A failure during the declarations is only passed to WorkerHost::on_declaration_failed.
   void fail(const std::exception& error);
   // Sets up synchronous training of a model that the program keeps itself. The steps are *exact* in

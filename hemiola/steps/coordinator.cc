@@ -107,8 +107,10 @@ void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Outbox& out) 
 
 void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Outbox& out) {
   const bool is_first = !meeting_.position();
-  if (std::string why = meeting_.on_arrival(node, arrival); !why.empty()) {
-    return fail({std::move(why)}, out);
+  if (auto mismatch = meeting_.on_arrival(node, arrival)) {
+    has_failed_ = true;  // the others wait until that node's failure ends the generation or the job
+    return out.send(mismatch->junior, Kind::steps_failed,
+                    encode(StepsFailed{std::move(mismatch->why)}));
   }
   if (is_first && arrival.is_step()) open_scheduler();
 }

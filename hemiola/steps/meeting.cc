@@ -13,28 +13,37 @@ std::string position_text(const Arrival& arrival) {
   const std::string what = arrival.is_step()
                                ? fmt::format("a step of {} micro-batches", arrival.micro_batches)
                                : "a collective operation";
-  return fmt::format("{} after {} steps and {} collective operations", what, arrival.steps_done,
-                     arrival.operations_done);
+  return fmt::format("{} after {} steps and {} collective operations{}", what, arrival.steps_done,
+                     arrival.operations_done,
+                     arrival.loop.empty() ? "" : ", in a loop of " + arrival.loop);
+}
+
+// A loop that the program has left stays open until a garbage collector destroys it, which need not
+// happen at the same position on all nodes.
+bool arrivals_match(const Arrival& a, const Arrival& b) {
+  return a.operations_done == b.operations_done && a.steps_done == b.steps_done &&
+         a.micro_batches == b.micro_batches &&
+         (a.loop == b.loop || a.loop.empty() || b.loop.empty());
 }
 
 }  // namespace
 
 Meeting::Meeting(std::vector<NodeId> names) : names_(std::move(names)), hashes_(names_.size()) {}
 
-std::string Meeting::on_arrival(NodeId node, const Arrival& arrival) {
-  if (!position_) {
-    position_ = arrival;
-    first_to_arrive_ = node;
+std::optional<Meeting::Mismatch> Meeting::on_arrival(NodeId node, const Arrival& arrival) {
+  if (position_ && !arrivals_match(arrival, *position_)) {
+    return Mismatch{std::max(node, most_senior_),
+                    fmt::format("node {} has reached {}, but node {} has reached {}; all nodes "
+                                "must run the same program "
+                                "with the same data and batch sizes, and must not count steps "
+                                "themselves, as enumerate() "
+                                "does, because a node that joins skips some",
+                                names_[node.value].value, position_text(arrival),
+                                names_[most_senior_.value].value, position_text(*position_))};
   }
-  if (arrival.operations_done != position_->operations_done ||
-      arrival.steps_done != position_->steps_done ||
-      arrival.micro_batches != position_->micro_batches) {
-    return fmt::format(
-        "node {} has reached {}, but node {} has reached {}; all nodes must run the same program "
-        "with the same data and batch sizes, and must not count steps themselves, as enumerate() "
-        "does, because a node that joins skips some",
-        names_[node.value].value, position_text(arrival), names_[first_to_arrive_.value].value,
-        position_text(*position_));
+  if (!position_ || node < most_senior_) {
+    position_ = arrival;
+    most_senior_ = node;
   }
   hashes_[node.value] = arrival.model_hash;
   wants_pause_ = wants_pause_ || arrival.wants_pause;

@@ -3,7 +3,8 @@
 // Every program announces its arrival at each exact step and each collective operation. Its
 // position is the number of steps and operations that it has completed.
 //
-// - Programs at different positions would wait for each other forever, so that is an error.
+// - Of two programs with different positions or data, the junior one fails. No step is committed
+//   before all have arrived, so nothing that it has computed in this step counts.
 // - A process without a model receives the state of the first program to arrive, and loads it when
 //   it reaches the same position. The job cannot get past that position without it.
 // - If the programs announce hashes of their models, all nodes get the most common model, or that
@@ -32,13 +33,17 @@ class Meeting {
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
   bool all_have_model() const { return need_state_.empty(); }
 
-  // Returns an error message if the node is not at the others' position, or else an empty string.
-  std::string on_arrival(NodeId node, const Arrival& arrival);
+  struct Mismatch {
+    NodeId junior;
+    std::string why;
+  };
+  // After a mismatch the meeting cannot go on in this generation.
+  std::optional<Mismatch> on_arrival(NodeId node, const Arrival& arrival);
   void on_state_received(NodeId node);
   // Returns the nodes that may now proceed, and requests a state transfer if one is needed.
   std::vector<NodeId> take_released(Outbox& out);
 
-  // The announcement of the first program to arrive at the current position, if any has arrived.
+  // The announcement of the most senior program at the current position, if any has arrived.
   const std::optional<Arrival>& position() const { return position_; }
   bool all_have_proceeded() const { return released_ == names_.size(); }
   bool anyone_wants_pause() const { return wants_pause_; }
@@ -57,7 +62,7 @@ class Meeting {
 
   // At the current position.
   std::optional<Arrival> position_;
-  NodeId first_to_arrive_;
+  NodeId most_senior_;
   std::vector<std::optional<ModelHash>> hashes_;  // of the nodes' models, by rank
   std::vector<NodeId> waiting_;                   // they have arrived, and may not proceed yet
   size_t released_ = 0;

@@ -51,7 +51,7 @@ constexpr uint8_t kNoModelHash = static_cast<uint8_t>(HashPurpose::reference) + 
 void Arrival::write(Writer& out) const {
   out.put(operations_done).put(steps_done).put(micro_batches);
   out.put(model_hash ? static_cast<uint8_t>(model_hash->purpose) : kNoModelHash);
-  out.put(model_hash.value_or(ModelHash{}).value).put(wants_pause);
+  out.put(model_hash.value_or(ModelHash{}).value).put(wants_pause).put_text(loop);
 }
 Arrival Arrival::read(Reader& in) {
   Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
@@ -60,6 +60,7 @@ Arrival Arrival::read(Reader& in) {
   if (purpose > kNoModelHash) in.fail();
   if (purpose < kNoModelHash) arrival.model_hash = {hash, static_cast<HashPurpose>(purpose)};
   arrival.wants_pause = in.get<bool>();
+  arrival.loop = in.get_text();
   return arrival;
 }
 

@@ -95,6 +95,8 @@ struct Arrival {
 
   std::optional<ModelHash> model_hash = {};  // if the nodes check here that their models agree
   bool wants_pause = false;                  // asks the leader to set StepOutcome::pause
+  // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.
+  std::string loop = {};
 
   bool is_step() const { return micro_batches > 0; }
   void write(Writer& out) const;
@@ -109,7 +111,7 @@ struct SendState {
   static SendState read(Reader& in);
 };
 
-// Kind::steps_failed, leader -> all: the job cannot continue.
+// Kind::steps_failed, leader -> node: the node cannot continue.
 struct StepsFailed {
   std::string why;
   bool model_is_lost = false;

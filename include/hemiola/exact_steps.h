@@ -139,7 +139,8 @@ class ExactSteps {
   // step. The loop may be used inside or outside of Run::epochs(), and its body may call collective
   // operations. All workers may leave it together with `break`. Between two steps the job may write
   // a checkpoint, or stop if it has been asked to from outside.
-  Loop<uint64_t> steps(uint64_t count);
+  // Workers compare `count` and `data`, a short description such as "960 examples, shuffled".
+  Loop<uint64_t> steps(uint64_t count, std::string data = {});
   // This worker's share of the micro-batches 0 to count - 1 of the current step, which may be none.
   // The body must call contribute(), and must not leave the loop. When the loop ends, the step is
   // committed: every worker that survives has the same result.

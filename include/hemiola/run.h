@@ -152,8 +152,9 @@ class Run {
 
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
   // more blocks. The loop must not be left early. `purpose` only decides how the report counts the
-  // time.
-  Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
+  // time. Workers compare `count`, `size` and `data`, a short description such as "shuffled".
+  Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training,
+                        std::string data = {});
   // Calls `body` for this worker's share of the blocks, with zero-copy access to the rows. A
   // membership change aborts `body` with an exception, which it must let propagate. Every block
   // that is not done (block.h) is then repeated, possibly by another worker.
@@ -211,9 +212,10 @@ class Run {
   void save();
   // Waits for all workers, checks that the model is finite, and saves it and summary.json.
   Result finish();
-  // Ends this worker with a failure, and tells the other nodes why. An Error fails the whole job.
-  // After any other exception only this node leaves, if the others can continue (see
-  // cluster.on_loss and cluster.min_nodes). Only a program that uses join() needs to call this.
+  // Ends this worker with a failure, and tells the other nodes why. An Error fails the whole job,
+  // unless it is about the input of a process that has joined later. Otherwise only this node
+  // leaves, if the others can continue (see cluster.on_loss and cluster.min_nodes). Only a program
+  // that uses join() needs to call this.
   void fail(const std::exception& error);
 
   // Reporting.

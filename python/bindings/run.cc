@@ -111,11 +111,12 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("epochs", [](Self self, int count) {
     return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);
   });
-  worker.def("blocks", [](Self self, size_t count, size_t size, bool evaluates) {
-    const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
-    return self.open_loop([&](Run& run) { return run.blocks(count, size, purpose); },
-                          [](Examples block) { return block.front(); });
-  });
+  worker.def(
+      "blocks", [](Self self, size_t count, size_t size, bool evaluates, const std::string& data) {
+        const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
+        return self.open_loop([&](Run& run) { return run.blocks(count, size, purpose, data); },
+                              [](Examples block) { return block.front(); });
+      });
   worker.def("add", [](Self self, const std::vector<double>& terms, size_t first) {
     self.call_for_effect([&](Run& run) {
       for (size_t i = 0; i < terms.size(); ++i) run.add(terms[i], first + i);
@@ -193,8 +194,8 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
       .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
            nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(), nb::arg())
       .def("contribute", contribute);
-  worker.def("steps", [](Self self, uint64_t count) {
-    return self.open_loop([&](Run&) { return self.exact().steps(count); }, kSameValue);
+  worker.def("steps", [](Self self, uint64_t count, const std::string& data) {
+    return self.open_loop([&](Run&) { return self.exact().steps(count, data); }, kSameValue);
   });
   worker.def("micro_batches", [](Self self, uint32_t count) {
     return self.open_loop([&](Run&) { return self.exact().micro_batches(count); }, kSameValue);

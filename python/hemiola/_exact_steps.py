@@ -27,8 +27,8 @@ class ExactSteps:
     def __init__(self, engine: Engine):
         self._engine = engine
 
-    def steps(self, count: int) -> Generator[int, None, None]:
-        return self._engine.loop("steps", count)
+    def steps(self, count: int, data: str = "") -> Generator[int, None, None]:
+        return self._engine.loop("steps", count, data)
 
     def micro_batches(self, count: int) -> Generator[int, None, None]:
         return self._engine.loop("micro_batches", count)

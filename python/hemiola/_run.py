@@ -235,16 +235,17 @@ class Run:
         self._engine.call("commit", name or _call_stack())
 
     def blocks(self, count: int, size: int, *,
-               evaluates: bool = False) -> Generator[slice, None, None]:
+               evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
 
         Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
         all blocks are done, and must not be left earlier. With `evaluates`, the run's report counts
-        its time as evaluating.
+        its time as evaluating. The workers compare `count`, `size` and `data`, a short description.
         """
         count = whole_number(count, "the number of examples")
         size = whole_number(size, "the block size", 1)
-        with contextlib.closing(self._engine.loop("blocks", count, size, evaluates)) as starts:
+        starts = self._engine.loop("blocks", count, size, evaluates, data)
+        with contextlib.closing(starts):
             for start in starts:
                 self._block = slice(start, min(start + size, count))
                 try:

@@ -118,3 +118,15 @@ def test_an_error_in_the_program_fails_the_job_and_its_cause_is_reported(plan, c
     assert code == 1 and cause in output, output
     assert not Path("model.safetensors").exists()
     wait_until(lambda: not processes_in_this_folder())
+
+
+def test_nodes_whose_data_sets_differ_in_length_do_not_train():
+    job = Job(write_script("""
+        import torch, hemiola.torch
+        model = torch.nn.Linear(1, 1)
+        run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+        for step in run.loader(torch.ones(960 - 5 * run.id, 1), 128, 16):
+            for x in step:
+                open("trained", "w")"""), nodes=2)
+    assert job.wait() == 1 and not Path("trained").exists()
+    assert "960 examples" in job.output and "955 examples" in job.output

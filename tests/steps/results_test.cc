@@ -23,7 +23,7 @@ struct Adding {
       model.find_non_finite = [&] { return std::isfinite(weight) ? "" : "weight"; };
     ExactSteps exact = run.exact_steps(model);
     for ([[maybe_unused]] const int epoch : run.epochs(epochs)) {
-      for ([[maybe_unused]] const uint64_t step : exact.steps(steps)) {
+      for ([[maybe_unused]] const uint64_t step : exact.steps(steps, data)) {
         const float gradient = exact.steps_done() + 1 == nan_in_step ? NAN : datum;
         for ([[maybe_unused]] const uint32_t index : exact.micro_batches(6)) {
           exact.contribute({.tensors = {{&gradient, 1}}, .examples = 10});
@@ -37,6 +37,7 @@ struct Adding {
 
   int epochs = 4;
   uint64_t steps = 20;
+  std::string data = "ones";
   float datum = 1;
   uint64_t nan_in_step = 0;
   bool checks_weight = false;
@@ -113,6 +114,77 @@ TEST(Once, An_action_is_repeated_while_the_disk_is_full_until_the_patience_ends)
   EXPECT_EQ(failures_left, -1);
   failures_left = 100;
   expect_error(ErrorCode::disk_full, [&] { simulate(config, saving); });
+}
+
+using ProgramCode = std::function<void(Run&)>;
+
+// Replaces a node of three by a process that runs `odd`, at many moments of the job. That process
+// must be admitted and then be lost again, and the job must finish.
+void expect_only_newcomer_fails(const char* scheme, const ProgramCode& usual,
+                                const ProgramCode& odd) {
+  for (uint32_t moment = 0; moment < 40 && !testing::Test::HasFailure();
+       moment += test::all_seeds() ? 1 : 4) {
+    SCOPED_TRACE(std::string(scheme) + ", moment " + std::to_string(moment));
+    Config config = silent({.nodes = 3, .scheme = scheme, .simulation = {.ns_per_example = 1e6}});
+    config.simulation.kills = {{moment % 3, 0.1}};
+    config.simulation.restarts = {{moment % 3, 0.15 + 0.017 * moment}};
+    int processes = 0;
+    const Result result = simulate(config, [&](Run& run) { (++processes > 3 ? odd : usual)(run); });
+    EXPECT_EQ(result.nodes_joined, 1U);
+    EXPECT_EQ(result.nodes_lost, 2U);
+  }
+}
+
+const std::vector<Adding> kOddSteps = {{.data = "others", .datum = 1e6},
+                                       {.steps = 21, .datum = 1e6},
+                                       {.steps = 3, .datum = 1e6},
+                                       {.epochs = 5, .datum = 1e6},
+                                       {.epochs = 1, .datum = 1e6}};
+
+TEST(OtherData, Initial_nodes_that_differ_end_the_job) {
+  for (const char* scheme : {"", "gossip"}) {
+    for (const Adding& odd : kOddSteps) {
+      expect_error(ErrorCode::invalid_input, [&] {
+        simulate(silent({.nodes = 3, .scheme = scheme}),
+                 [&](hemiola::Run& run) { (run.id() == 2 ? odd : Adding{})(run); });
+      });
+    }
+  }
+}
+
+TEST(OtherData, A_newcomer_with_other_steps_fails_alone_and_changes_nothing) {
+  for (const char* scheme : {"", "gossip"}) {
+    for (const Adding& odd : kOddSteps) {
+      expect_only_newcomer_fails(scheme, Adding{.at_end = expect_trained}, odd);
+    }
+  }
+}
+
+// Each block adds `datum` to a row.
+struct Pushing {
+  void operator()(Run& run) const {
+    const Table table = run.table("sum", {.rows = 1, .exact = exact});
+    for ([[maybe_unused]] const int epoch : run.epochs(epochs)) {
+      for ([[maybe_unused]] const Examples block : run.blocks(examples, 50))
+        table.push({0}, {datum});
+    }
+    // A table that is not exact may count the blocks of the killed node twice.
+    run.once([&] { EXPECT_NEAR(table.values()[0], 80, exact ? 0 : 4); });
+  }
+
+  bool exact = false;
+  int epochs = 10;
+  size_t examples = 400;
+  float datum = 1;
+};
+
+TEST(OtherData, A_newcomer_with_other_blocks_fails_alone_and_changes_nothing) {
+  for (const bool exact : {false, true}) {
+    for (const Pushing& odd : {Pushing{exact, 10, 399, 1e6}, Pushing{exact, 10, 500, 1e6},
+                               Pushing{exact, 11}, Pushing{exact, 1}}) {
+      expect_only_newcomer_fails("async", Pushing{exact}, odd);
+    }
+  }
 }
 
 }  // namespace

@@ -50,6 +50,13 @@ def check_train_loader(loader: Any) -> None:
                       "set, the sampler or collate_fn", stacklevel=2)
 
 
+def _describe_batches(loader: Any) -> str:
+    """What decides the examples of each batch, as far as a DataLoader shows it."""
+    batches = loader.batch_sampler
+    return (f"{len(loader.dataset)} examples, batch_size={getattr(batches, 'batch_size', None)}, "
+            f"{type(getattr(batches, 'sampler', batches)).__name__}")
+
+
 class Batches:
     """The batches of one pass over a DataLoader. They depend only on `key` and on the epoch."""
 
@@ -125,7 +132,10 @@ class StepLoop:
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation
         self._seed = seed
-        self._steps = self._run._stepper.engine.steps(cast(int, min(max_steps, _MAX_STEPS)))
+        self._steps = self._run._stepper.engine.steps(
+            cast(int, min(max_steps, _MAX_STEPS)),
+            f"{_describe_batches(loader)}, {batches_per_epoch} batches in an epoch and "
+            f"{accumulation} in a step, seed={seed}")
         self._index: int | None = None  # the step that has begun, until take() returns it
         self._taken_index: int | None = None
         self._epoch_number: int | None = None

@@ -27,7 +27,8 @@ class ExactLoader(Loader):
         engine = self._stepper.engine
         data = None
         try:
-            steps = engine.steps(len(self))
+            steps = engine.steps(
+                len(self), f"{self._describe_batches()}, micro_batch_size={self.micro_batch_size}")
             with closing(self._random_state.seed_iterations(steps, int)) as indices:
                 for index in indices:
                     data = data or _ExactPass(self, derive_key(self._seed, engine.loop_number))

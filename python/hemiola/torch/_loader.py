@@ -76,6 +76,11 @@ class Loader(abc.ABC):
         full, rest = divmod(len(self.dataset), self.batch_size)
         return full + (rest > 0 and not self.drop_last)
 
+    def _describe_batches(self) -> str:
+        """What decides the examples of each batch, and must therefore be equal on all nodes."""
+        return (f"{len(self.dataset)} examples, batch_size={self.batch_size}, "
+                f"shuffle={bool(self.shuffle)}, drop_last={bool(self.drop_last)}")
+
     @abc.abstractmethod
     def __iter__(self) -> Generator["Step", None, None]:
         """Yields the steps of the next pass."""

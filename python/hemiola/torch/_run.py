@@ -82,9 +82,9 @@ class Run(_run.Run, abc.ABC):
                     "which record their progress themselves")
 
     def blocks(self, count: int, size: int, *,
-               evaluates: bool = False) -> Generator[slice, None, None]:
+               evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
         """As hemiola.Run.blocks(). A block has the same random state on whichever node gets it."""
-        blocks = super().blocks(count, size, evaluates=evaluates)
+        blocks = super().blocks(count, size, evaluates=evaluates, data=data)
         return self._random_state.seed_iterations(blocks, lambda block: block.start)
 
     def once(self, function: Callable[[], object]) -> None:

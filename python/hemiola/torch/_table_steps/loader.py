@@ -101,7 +101,8 @@ class TableLoader(Loader):
         examples = min(len(self.dataset), len(self) * self.batch_size)
         per_block = min(max(len(self) // _TARGET_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
         data = _TablePass(self, derive_key(training.seed, progress.passes_before))
-        with closing(data), closing(run.blocks(examples, per_block * self.batch_size)) as blocks:
+        blocks = run.blocks(examples, per_block * self.batch_size, data=self._describe_batches())
+        with closing(data), closing(blocks):
             for block in blocks:
                 first = block.start // self.batch_size
                 yield from self._steps_of_block(data, range(len(self))[first:first + per_block])
