@@ -13,7 +13,10 @@ from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
+import numpy as np
+
 from ..._core import Error
+from ..._errors import error_with_code
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step
@@ -33,13 +36,13 @@ _LOSS, _EXAMPLES_WITH_LOSS, _STEPS, _FIRST_SCHEDULE = range(4)
 
 
 @contextmanager
-def _naming_divergence(step: Step) -> Iterator[None]:
+def _naming_divergence(run: Run) -> Iterator[None]:
     """Adds the number of the step, which the tables do not know, to their error."""
     try:
         yield
     except Error as error:
         if error.code == "diverged":
-            error.args = (f"step {step.number + 1}: {error}",)
+            error.args = (f"step {run.steps_done + 1}: {error}",)
         raise
 
 
@@ -102,7 +105,7 @@ class TableLoader(Loader):
         per_block = min(max(len(self) // _TARGET_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
         data = _TablePass(self, derive_key(training.seed, progress.passes_before))
         blocks = run.blocks(examples, per_block * self.batch_size, data=self._describe_batches())
-        with closing(data), closing(blocks):
+        with closing(data), closing(blocks), _naming_divergence(run):
             for block in blocks:
                 first = block.start // self.batch_size
                 yield from self._steps_of_block(data, range(len(self))[first:first + per_block])
@@ -138,14 +141,17 @@ class TableLoader(Loader):
 
     def _end_step(self, step: "_TableStep") -> None:
         run = self._training.run
+        if not np.isfinite(self._training.replica.values).all():
+            raise error_with_code("training diverged: a dense parameter or a buffer is NaN or "
+                                  "infinite; lower the learning rate, or look for extreme values "
+                                  "in the data", "diverged")
         if step.loss is not None and step.has_trained:
             run.add(step.loss * step.examples, _LOSS)
             run.add(step.examples, _EXAMPLES_WITH_LOSS)
         run.add(1, _STEPS)
         for number, schedule in enumerate(self._training.schedules):
             run.add(schedule.end_step(), _FIRST_SCHEDULE + number)
-        with _naming_divergence(step):
-            run.step(step.examples)
+        run.step(step.examples)
 
     def _end_pass(self) -> None:
         """Moves the per-step schedulers to the end of the pass, and logs the mean loss.
@@ -200,7 +206,7 @@ class _TableStep(Step):
                         in itertools.zip_longest(sums, self._values, fillvalue=0.0)]
         if self.total_weight > 0:
             self.has_trained = tables.has_gradients or gradients.exist
-            with _naming_divergence(self):
+            with _naming_divergence(self._training.run):
                 tables.push(share.fraction / self.total_weight)
             gradients.assign()
             self.means = tuple(total / self.total_weight for total in sums)
