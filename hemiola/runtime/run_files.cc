@@ -464,7 +464,11 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   require_finite_program();
   if (!has_only_replayed(generation)) generation.begin_new_work();
   if (early || needs_last_checkpoint(generation)) write_last_checkpoint(generation);
-  if (early && generation.place().nodes < config_.cluster.min_nodes) return;  // the job fails
+  if (early && generation.place().nodes < config_.cluster.min_nodes) {  // the job fails
+    if (generation.node.checkpoints)
+      retry_on_all_workers(generation, [&] { return ensure_last_checkpoint(generation); });
+    return;
+  }
 
   const auto records = position_.complete_records();
   const uint32_t saved_epoch = position_.counters.saved_epoch;
