@@ -30,7 +30,7 @@ class Faults:
     def epochs(self, run):
         for epoch in run.epochs(EPOCHS):
             while run.sum(1) < self._plan["nodes"]:  # the last victim has to come back first
-                time.sleep(0.1)
+                run.once(lambda: time.sleep(0.1))  # a new process skips this
             self._due = next((fault for fault in self._plan["faults"]
                               if (fault["epoch"], fault["node"]) == (epoch, run.id)), None)
             yield epoch
