@@ -165,7 +165,7 @@ void Worker::once(const std::function<void()>& action) {
   const uint64_t block = position.counters.blocks_before++;
   DiskWait wait(setup.engine().cluster.patience);
   const auto was_run = [](std::span<const double> sums) { return sums[0] > 0; };
-  for (bool done = false; !done;) {
+  for (bool done = false, is_retry = false; !done; is_retry = true) {
     rows.begin_block(block);
     const bool runs_action = query_generation([this](WorkerGeneration& generation) {
       if (generation.catching_up()) return false;
@@ -174,9 +174,16 @@ void Worker::once(const std::function<void()>& action) {
       if (declared.has_stamps() && generation.closed_last_pass) generation.sum({});
       return generation.is_leader();
     });
-    if (runs_action) meter.work.begin(WorkNote::Kind::once, 0, block);
-    const bool has_run = runs_action && try_action(action, wait);
-    if (runs_action) meter.work.end();
+    bool has_run = false;
+    if (runs_action) {
+      // A stop spares a node that saves. Otherwise a long action would cost one leader after
+      // another.
+      std::optional<MeteredWorker::Scope> saving;
+      if (is_retry) saving.emplace(meter, record::Activity::saving);
+      meter.work.begin(WorkNote::Kind::once, 0, block);
+      has_run = try_action(action, wait);
+      meter.work.end();
+    }
     // If the leader has failed, it may have left the action half done. No checkpoint is written
     // before the next leader has repeated it, because a resumed run could count its pushes twice.
     done = was_run(operations.run(

@@ -189,6 +189,18 @@ TEST(TroubledJobs, A_stop_does_not_wait_for_a_hung_node) {
   }
 }
 
+TEST_F(ExactCheckpoints, A_stop_during_a_long_action_of_once_costs_only_one_leader) {
+  std::stop_source stop;
+  Config config = job(4, false);
+  config.stop = stop.get_token();
+  int attempts = 0;
+  const Job stopped = run_job(config, [&](hemiola::Run& run, Observations&) {
+    run.once([&] { ++attempts, stop.request_stop(), hang(run); });
+  });
+  EXPECT_EQ(stopped.error, ErrorCode::interrupted);
+  EXPECT_EQ(attempts, 2);
+}
+
 TEST_F(ExactCheckpoints, A_stop_abandons_a_slow_transfer_of_the_state) {
   std::stop_source stop;
   Config config = job(3, false);
