@@ -66,6 +66,7 @@ void ClusterStateMachine::on_leave_requested(const LeaveAsked& request, Outbox& 
   const auto urgency = [](const LeaveAsked& a) { return a.whole_job ? 2 : a.may_wait ? 0 : 1; };
   if (leave_request_ && urgency(*leave_request_) >= urgency(request)) return;
   leave_request_ = request;
+  if (!request.whole_job) was_hung_ = false;  // its program may have recovered long ago
   if (membership_.members.empty() && !(coordinates() && request.whole_job)) {
     return end_after_leaving(out);
   }
