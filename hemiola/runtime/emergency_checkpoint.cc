@@ -75,6 +75,17 @@ void await_files(const std::vector<std::string>& files) {
   }
 }
 
+// The lock only avoids a duplicate checkpoint, so a holder that has frozen is not awaited for long.
+std::shared_ptr<DIR> try_to_lock(const std::string& folder) {
+  DIR* opened = ::opendir(folder.c_str());
+  if (!opened) return nullptr;
+  for (int attempt = 0; attempt < 600; ++attempt) {
+    if (::flock(::dirfd(opened), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return {opened, ::closedir};
+}
+
 // Checkpoints that the run has passed over when it resumed do not count.
 bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFlags& resumed) {
   const auto newest = newest_good(folder, [](const std::string&) {});
@@ -106,13 +117,10 @@ void write_state(const std::string& path, const ProgramState& state, Manifest& m
 void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
                             const ProgressLog& log, const ProgramPosition& position,
                             const std::function<ProgramState()>& state, EventStream& events) try {
-  if (log.pass() != position.pass) return;
+  if (log.pass() != position.pass) throw Error("this node's program lags behind the job");
   const std::string& folder = checkpoints.folder();
   make_folders(folder, disk());
-  const std::shared_ptr<DIR> lock(::opendir(folder.c_str()), [](DIR* open) {
-    if (open) ::closedir(open);
-  });
-  if (lock) ::flock(::dirfd(lock.get()), LOCK_EX);  // without it, a checkpoint may be written twice
+  const auto lock = try_to_lock(folder);
   if (has_checkpoint_of(position.counters.steps, folder, resumed)) return;
 
   const ProgramState program = state();
