@@ -219,6 +219,7 @@ class Supervisor {
     for (uint32_t n = 0; n < max_nodes; ++n) {
       if (!processes_.contains(n) && !failed_starts_.contains(n)) free.push_back(n);
     }
+    std::ranges::stable_partition(free, [this](uint32_t n) { return !policy_.awaits_restart(n); });
     if (free.size() < count) {
       return {false,
               fmt::format("the job may have at most {} nodes at a time (--max-nodes), and has {}\n",
