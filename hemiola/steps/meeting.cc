@@ -34,10 +34,9 @@ std::optional<Meeting::Mismatch> Meeting::on_arrival(NodeId node, const Arrival&
   if (position_ && !arrivals_match(arrival, *position_)) {
     return Mismatch{std::max(node, most_senior_),
                     fmt::format("node {} has reached {}, but node {} has reached {}; all nodes "
-                                "must run the same program "
-                                "with the same data and batch sizes, and must not count steps "
-                                "themselves, as enumerate() "
-                                "does, because a node that joins skips some",
+                                "must run the same program with the same data and batch sizes, "
+                                "and must not count steps themselves, as enumerate() does, "
+                                "because a node that joins skips some",
                                 names_[node.value].value, position_text(arrival),
                                 names_[most_senior_.value].value, position_text(*position_))};
   }
