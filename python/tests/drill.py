@@ -25,7 +25,7 @@ from jobs import Job
 
 def draw_plan(mode, seed):
     draw = random.Random(seed)
-    nodes = draw.randint(2, 3 if mode == "pytorch" else 4)
+    nodes = 2 + seed % (2 if mode == "pytorch" else 3)
     # Four consecutive seeds have every kind of fault.
     kinds = [list(FAULTS)[(2 * seed + i) % len(FAULTS)] for i in (0, 1)]
     kinds.append(draw.choice(list(FAULTS)))
