@@ -154,12 +154,13 @@ def main():
     options = parser.parse_args()
     name = "gate" if options.gate else "all" if options.all or options.suites else "quick"
     tiers = TIERS if name == "all" else [name]
-    environment = "quick" if name == "quick" else "all"
     folder = ROOT / "build/tests" / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
 
     suites = [suite for suite in find_suites(options.suites) if suite.has_tests_in(tiers)]
+    is_quick = name == "quick" or not any(suite.has_tests_in(TIERS[1:]) for suite in suites)
+    environment = "quick" if is_quick else "all"
     print(f"building {len(suites)} test suites", flush=True)
     build(suites, environment)
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or each process compiles PyTorch anew
