@@ -431,13 +431,13 @@ class Run:
             self._refuse_after_exception("finish()")
         return self._finish()
 
-    def _finish(self) -> Result:
+    def _finish(self, exit: BaseException | None = None) -> Result:
         if self._result is None:
             try:
                 self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
                 result = Result(*self._engine.call("finish"))
             except Error as error:  # such as a loop that is still open
-                self._engine.close(error)
+                self._engine.close(exit or error)  # sys.exit(0) in a step fails only this node
                 raise
             self._engine.close()
             self._result = result
@@ -539,7 +539,7 @@ class Run:
             return
         try:
             if _is_normal_end(error):
-                self._finish()
+                self._finish(error)
         except Exception as failure:
             error = failure
             raise

@@ -59,7 +59,7 @@ def throw(error):
 FAULTS = {"kill": lambda: os.kill(os.getpid(), signal.SIGKILL), "term": stop_with_helper,
           "gil": hold_gil, "wait": wait_for_test, "raise": lambda: throw(KeyError("planted")),
           "memory": lambda: bytearray(1 << 60), "exit": lambda: sys.exit(1),
-          "hang": hang}
+          "hang": hang, "exit_0": lambda: sys.exit(0)}
 
 
 def train(faults=(), **options):

@@ -221,3 +221,7 @@ def test_the_trained_weights_wait_for_room_on_a_full_disk(small_disk, ending, fi
     job.wait_for("waiting_for_disk_space")
     (small_disk / "fill").unlink()
     assert job.wait() == 0 and list(small_disk.glob(f"run/{file}"))
+
+
+def test_an_exit_with_0_in_a_step_costs_only_its_node(solo):
+    assert Job(PROGRAM, "0:5:exit_0", nodes=2).wait() == 0 and results()[1] == solo
