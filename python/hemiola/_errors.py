@@ -13,6 +13,7 @@ def error_with_code(text: str, code: str) -> Error:
 
 
 def is_disk_full(error: BaseException) -> bool:
-    """Goes by the text, because safetensors and PyTorch raise their own types of exception."""
-    texts = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT), "file write failed")
+    """Goes by the text, because safetensors, PyTorch and NumPy drop the errno."""
+    texts = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT), "file write failed",
+             " requested and ")
     return any(text in f"{error} {error.__context__}" for text in texts)
