@@ -307,7 +307,24 @@ void RealNode::start_loop() {
   }
   if (leave_requests_)
     leave_requests_->set_handler([this](LeaveAsked asked) { driver_->post_event(asked); });
-  loop_ = std::thread([this] { run_loop(); });
+  loop_ = std::thread([this] {
+    run_loop();
+    exit_if_program_hangs();
+  });
+}
+
+void RealNode::exit_if_program_hangs() {
+  if (is_alone() || !leave_requests_ || job_finished(*over_)) return;
+  const std::chrono::nanoseconds limit(setup_.engine().cluster.hang_limit.ns);
+  if (awaited_.get_future().wait_for(limit) == std::future_status::ready) return;
+  if (std::ranges::all_of(node_->workers(), [](auto& w) { return w->slot.has_told_program(); }))
+    return;
+  setup_.events->log(
+      Level::warning,
+      fmt::format("node {} exits, because its program hangs and the job is over for it: {}",
+                  place_.self.value, over_->reason));
+  request_stack_trace();
+  std::_Exit(exit_status(*over_));
 }
 
 void RealNode::run_loop() {
@@ -477,7 +494,10 @@ Result RealNode::run(const Program& program) {
 }
 
 void RealNode::wait_until_over() {
-  if (loop_.joinable()) loop_.join();
+  if (loop_.joinable()) {
+    awaited_.set_value();
+    loop_.join();
+  }
   leave_requests_.reset();
 }
 

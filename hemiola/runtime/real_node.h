@@ -17,6 +17,7 @@
 // runs the program.
 #pragma once
 
+#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -75,6 +76,8 @@ class RealNode {
   void serve_files();
   void start_loop();
   void run_loop();
+  // Ends the process if its program does not notice in time that the job is over for this node.
+  void exit_if_program_hangs();
   // Sets located_run_ to the run's folder and checkpoint, by asking the leader if this node may
   // be on a different machine and the job may not have begun.
   void locate_run();
@@ -129,6 +132,7 @@ class RealNode {
   std::mutex mutex_;
   std::optional<JobOver> over_;  // how the job has ended, once it has
   std::stop_source ended_;       // triggered by end(), so that prepare() stops waiting
+  std::promise<void> awaited_;   // fulfilled by wait_until_over()
   std::thread loop_;
 };
 

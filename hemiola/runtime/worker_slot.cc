@@ -50,6 +50,7 @@ bool WorkerSlot::try_once(const Attempt& attempt, const std::function<void()>& b
   } use{in_use_ = wait_for_generation(lock)};
   if (!in_use_) {
     if (lock) lock.unlock();
+    has_told_program_ = true;
     if (before_end) before_end();
     throw *closed_;
   }

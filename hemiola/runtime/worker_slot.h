@@ -68,6 +68,7 @@ class WorkerSlot {
   }
   bool was_used() const { return used_; }        // the program has begun its first attempt
   bool is_closed() const { return is_closed_; }  // close() has been called
+  bool has_told_program() const { return has_told_program_; }  // of that call
 
   // The engine's side.
 
@@ -97,7 +98,7 @@ class WorkerSlot {
   std::atomic<WorkerGeneration*> offered_ = nullptr;  // from offer(), until that generation ends
   // The argument of close().
   std::optional<Error> closed_;
-  std::atomic<bool> is_closed_ = false;
+  std::atomic<bool> is_closed_ = false, has_told_program_ = false;
 };
 
 }  // namespace hemiola::runtime

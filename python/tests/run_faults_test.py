@@ -225,3 +225,13 @@ def test_the_trained_weights_wait_for_room_on_a_full_disk(small_disk, ending, fi
 
 def test_an_exit_with_0_in_a_step_costs_only_its_node(solo):
     assert Job(PROGRAM, "0:5:exit_0", nodes=2).wait() == 0 and results()[1] == solo
+
+
+def test_a_hung_process_does_not_outlive_its_job():
+    job = Job(write_script("""
+        import os, time, hemiola
+        run = hemiola.join()
+        run.barrier()
+        time.sleep(1e6) if run.id == 0 else os.kill(os.getpid(), 9)
+    """), nodes=2, options=["cluster.on_loss=end", "cluster.hang_limit_s=2"])
+    assert job.wait() == 75
