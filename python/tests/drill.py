@@ -73,7 +73,7 @@ def train(plan):
         assert job.process.returncode == 0, job.output
         assert len(list(Path().glob("struck-*"))) == len(plan["faults"]), job.output
         assert len(job.events("run_started")) == 1, job.output
-        assert list(Path().glob("disk/run/checkpoints/*/manifest.json")), job.output
+        assert list(Path().glob("disk/run/**/manifest.json")), job.output  # a model or checkpoint
         return Path("result.json").read_text()
 
 
