@@ -120,6 +120,7 @@ EXCEPTIONS = {
     "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",
+    "hemiola/launch/blame.cc": "a part of the policy: job_policy_test.cc",
     "hemiola/launch/process_state.cc": "a part of the policy: job_policy_test.cc",
     "hemiola/launch/work_notes.cc": "needs real processes: python/tests/run_faults_test.py",
     "hemiola/launch/node_place.cc": "a part of the supervisor: supervisor_test.cc",

@@ -6,51 +6,25 @@
 //  - The members decide whether the job goes on. A failure that one of them reports is the job's
 //    only for as long as the others have not removed that member.
 //  - A process that may be saving is killed only after `patience`, or after a second signal.
+//  - A process that hangs or is suspended outside the job is replaced after `hang_limit`.
 //
 // Replacements could keep a hopeless job alive for ever. So they start only while a *proven* member
 // runs, one that has begun the job or has advanced it, and the job fails when one work item has
-// ended a process of every node that is left.
+// ended a process of every node that is left, or keeps ending those of several.
 #pragma once
 
-#include <deque>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "hemiola/core/membership.h"
 #include "hemiola/events.h"
+#include "hemiola/launch/blame.h"
 #include "hemiola/launch/process_state.h"
 
 namespace hemiola {
-
-// What is remembered from one attempt at a job to the next. Its size is bounded.
-class FailureHistory {
- public:
-  // A work item during which processes have ended.
-  struct Suspect {
-    WorkItem item;
-    Instant first_end;
-    uint32_t ends = 0;
-    std::set<uint32_t> nodes = {};
-    // One of them was started after the first had ended, so they were not preempted together.
-    bool recurred = false;
-
-    bool is_confirmed() const { return ends >= 3 && recurred; }
-  };
-  static constexpr int kMaxAttemptsWithoutCheckpoint = 3;
-
-  // Counts the end of `p` against each of its items, and returns the one with the most ends.
-  std::optional<Suspect> add(const ProcessState& p, Instant started, Instant now);
-  // Call it once after each attempt that is to be followed by another.
-  bool allows_restart(bool has_new_checkpoint);
-
- private:
-  std::deque<Suspect> suspects_;
-  int attempts_without_checkpoint_ = 0;
-};
 
 // Decides for one attempt, which lasts from the start of all nodes until no process runs.
 class JobPolicy {
@@ -61,11 +35,13 @@ class JobPolicy {
   static constexpr Duration kStableTime = seconds(10);
   // When the job ends, a process that is not saving has this long to report or to wake up.
   static constexpr Duration kGrace = milliseconds(1500);
+  // A process whose program has thrown saves nothing, and has this long for its exit handlers.
+  static constexpr Duration kExitTime = seconds(5);
 
   struct Options {
     uint32_t nodes = 1;    // at the start
     bool survives = true;  // the job can continue without a node
-    Duration patience;
+    Duration patience, hang_limit;
   };
 
   struct Actions {
@@ -82,7 +58,8 @@ class JobPolicy {
   };
 
   // The caller starts the first process of each node. `history` must outlive this object.
-  JobPolicy(Options options, FailureHistory& history) : options_(options), history_(history) {}
+  JobPolicy(Options options, FailureHistory& history)
+      : options_(options), blame_(options.nodes, history) {}
 
   // `processes` are those that run, and those that have ended or failed to start since the last
   // call: at most one per node. `stored` was read after them, and is empty if it is unknown. It may
@@ -106,15 +83,15 @@ class JobPolicy {
  private:
   // When its process was first seen in each condition.
   struct Times {
-    std::optional<Instant> started, advanced, suspended, reported;
+    std::optional<Instant> started, joined, advanced, suspended, reported;
   };
   struct Node {
     Times since;
     bool is_wanted = true;
     uint32_t failures = 0;  // in a row
     std::optional<Instant> restart_at;
-    std::string notice;  // of its last end, until it is clear that the job goes on
-    std::optional<ProcessState> fault_after_epochs;
+    std::string notice;      // of its last end, until it is clear that the job goes on
+    Duration longest_start;  // that its earlier processes have spent before joining
   };
 
   bool is_proven(const ProcessState& p) const;
@@ -123,16 +100,16 @@ class JobPolicy {
 
   void observe(const ProcessState& p, Instant now);
   void on_end(const ProcessState& p, Instant now);
-  void assign_blame(const ProcessState& p, Instant now);
   bool can_go_on(std::span<const ProcessState> processes, Instant now) const;
+  bool lingers(const ProcessState& p, Instant now) const;
   bool should_kill(const ProcessState& p, Instant now) const;
   void restart_nodes(std::span<const ProcessState> processes, Instant now, Actions& actions);
 
-  std::vector<ProcessState> causes() const;
+  std::optional<Blame::Verdict> verdict() const;
   Result::Restart restart() const;
 
   const Options options_;
-  FailureHistory& history_;
+  Blame blame_;
   std::map<uint32_t, Node> nodes_;
   std::optional<Membership> membership_;  // empty unless it is known and has members
   bool has_begun_ = false;
@@ -146,12 +123,6 @@ class JobPolicy {
   bool may_warn_of_no_join_ = true;
 
   std::vector<ProcessState> unresolved_;  // ends that the job has not got over; one per node
-  // The last member that was lost or faulty, and its item, until a new process advances the job.
-  std::optional<ProcessState> victim_;
-  std::optional<FailureHistory::Suspect> suspect_;
-  Instant victim_end_, last_proven_end_;
-  uint32_t faults_in_a_row_ = 0;    // among the ends of proven members
-  uint32_t final_epoch_loops_ = 0;  // LastWork::epoch_loops of the processes that have finished
 };
 
 }  // namespace hemiola

@@ -27,7 +27,7 @@ std::string sized_message(char kind, std::string_view content) {
 
 LastWork decode_last_work(const Bytes& bytes) {
   Reader r(bytes);
-  LastWork work{.epoch_loops = r.get<uint32_t>()};
+  LastWork work{.loop_end = r.get<uint64_t>(), .in_collective = r.get<uint8_t>() != 0};
   while (r.ok() && !r.finished()) work.items.push_back({r.get_text(), r.get_text()});
   return r.ok() ? work : LastWork{};
 }
@@ -62,7 +62,7 @@ std::string encode_checkpoint_report(const ResumeFlags& checkpoint) {
 
 std::string encode_last_work(const LastWork& work) {
   Writer w;
-  w.put(work.epoch_loops);
+  w.put(work.loop_end).put(static_cast<uint8_t>(work.in_collective));
   for (const WorkItem& item : work.items) w.put_text(item.name).put_text(item.detail);
   const Bytes bytes = std::move(w).take();
   return sized_message(kLastWorkMessage,

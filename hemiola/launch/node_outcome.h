@@ -44,7 +44,12 @@ struct WorkItem {
 // What the workers of a process were doing when it ended (work_notes.h).
 struct LastWork {
   std::vector<WorkItem> items = {};
-  uint32_t epoch_loops = 0;  // that it had run to their end; 0 if it has taken steps since
+  // Where its last loop of training ended, as a number that grows with the job and is the same in
+  // all processes. 0 if none has ended, or if it has trained since.
+  uint64_t loop_end = 0;
+  bool in_collective = false;  // an operation or a loop that the others complete without it
+
+  bool is_in_own_code() const { return items.empty() && !in_collective; }
 };
 
 // All that a node has reported so far.

@@ -35,7 +35,7 @@ TEST(NodeReports, The_last_work_may_follow_the_outcome) {
   NodeReports reports;
   reports.append(encode_outcome({}) + encode_last_work({{{"one", ""}, {"two", "detail"}}, 3}));
   EXPECT_EQ(reports.so_far().last_work.items.at(1).detail, "detail");
-  EXPECT_EQ(reports.so_far().last_work.epoch_loops, 3u);
+  EXPECT_EQ(reports.so_far().last_work.loop_end, 3u);
 }
 
 TEST(NodeOutcome, An_error_says_whether_another_attempt_may_succeed) {

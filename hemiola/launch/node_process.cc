@@ -223,7 +223,7 @@ void NodeProcess::record_end(int wait_status) {
   pidfd_.reset();
   // A stand-in, as on Ray, has no notes, and may have relayed those of the real node.
   const LastWork work = notes_ ? notes_->read() : LastWork{};
-  if (!work.items.empty() || work.epoch_loops > 0) add_reports(encode_last_work(work));
+  if (!work.items.empty() || work.loop_end > 0) add_reports(encode_last_work(work));
 }
 
 bool NodeProcess::stopped() const {

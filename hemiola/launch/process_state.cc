@@ -48,6 +48,10 @@ Ending ProcessState::ending() const {
   }
 }
 
+bool ProcessState::is_graceful() const {
+  return ending() == Ending::finished || ending() == Ending::stopped || ending() == Ending::left;
+}
+
 std::string ProcessState::end_message() const {
   if (report.outcome && !report.outcome->reason.empty()) return report.outcome->reason;
   const std::string name = fmt::format("node {}{}{}", node, host.empty() ? "" : " on ", host);

@@ -45,6 +45,8 @@ struct ProcessState {
   // A reported outcome counts from the moment of the report, and whatever the exit code is, except
   // for failed_after_job.
   Ending ending() const;
+  bool is_graceful() const;  // finished, stopped or left
+  bool is_fault() const { return ending() == Ending::crashed || ending() == Ending::threw; }
   bool reported(ErrorCode code) const { return report.outcome && report.outcome->code == code; }
 
   // REQUIRES: !running.

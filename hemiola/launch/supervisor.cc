@@ -57,7 +57,9 @@ class Supervisor {
       : config_(config),
         flags_(flags),
         job_(job),
-        policy_({config.cluster.nodes, config.survives(), config.cluster.patience}, job.history),
+        policy_({config.cluster.nodes, config.survives(), config.cluster.patience,
+                 config.cluster.hang_limit},
+                job.history),
         places_(config, flags, options),
         relayed_events_(options.hosts.empty() ? "" : flags.events_file),
         signals_(intercept_stop_signals()) {

@@ -67,7 +67,9 @@ LastWork WorkNotes::read() const {
   WorkNote note{};
   constexpr auto kSize = static_cast<off_t>(sizeof note);
   for (off_t at = 0; ::pread(fd_, &note, sizeof note, at) == kSize; at += kSize) {
-    work.epoch_loops = std::max(work.epoch_loops, note.epoch_loops);
+    work.loop_end = std::max(work.loop_end, note.loop_end);
+    // The first worker is the one that may be the leader.
+    if (at == 0) work.in_collective = note.in_collective != 0;
     const std::string name = item_name(note);
     if (name.empty()) continue;
     work.items.push_back({name, {note.detail, ::strnlen(note.detail, sizeof note.detail)}});
@@ -83,7 +85,7 @@ WorkReporter::WorkReporter(size_t worker, std::function<void()> on_first_advance
 
 void WorkReporter::begin(WorkNote::Kind kind, uint64_t round, uint64_t index) {
   if (!note_) return;
-  if (kind == WorkNote::Kind::micro_batch) note_->epoch_loops = 0;
+  if (kind == WorkNote::Kind::micro_batch) note_->loop_end = 0;
   note_->round = round;
   note_->index = index;
   note_->detail[0] = '\0';
@@ -92,10 +94,6 @@ void WorkReporter::begin(WorkNote::Kind kind, uint64_t round, uint64_t index) {
 
 void WorkReporter::describe(std::string_view detail) {
   if (note_) note_->detail[detail.copy(note_->detail, sizeof note_->detail - 1)] = '\0';
-}
-
-void WorkReporter::end_epochs(uint32_t ended_loops) {
-  if (note_) note_->epoch_loops = ended_loops;
 }
 
 }  // namespace hemiola

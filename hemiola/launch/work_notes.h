@@ -19,8 +19,9 @@ struct WorkNote {
   enum class Kind : uint32_t { none, micro_batch, block, evaluation, once, finish };
 
   Kind kind;
-  uint32_t epoch_loops;  // see LastWork
-  uint64_t round;        // the step of a micro-batch, or the loop of a block
+  uint32_t in_collective;  // see LastWork
+  uint64_t loop_end;       // likewise
+  uint64_t round;          // the step of a micro-batch, or the loop of a block
   uint64_t index;
   char detail[1000];
 };
@@ -51,7 +52,17 @@ class WorkReporter {
   void begin(WorkNote::Kind kind, uint64_t round = 0, uint64_t index = 0);
   void describe(std::string_view detail);
   void end() { begin(WorkNote::Kind::none); }
-  void end_epochs(uint32_t ended_loops);
+  void set_loop_end(uint64_t position) {
+    if (note_) note_->loop_end = position;
+  }
+  // A loop over blocks takes steps even if it only evaluates. Any other step continues training.
+  void step() {
+    if (note_ && !note_->in_collective) note_->loop_end = 0;
+  }
+  // An exception leaves it set, because the process then ends for what has happened in there.
+  void set_in_collective(bool is_inside) {
+    if (note_) note_->in_collective = is_inside;
+  }
   // The worker has completed a step, a block or a collective operation that it did not replay.
   void advance() {
     if (on_first_advance_) std::exchange(on_first_advance_, {})();

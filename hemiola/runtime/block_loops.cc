@@ -249,6 +249,7 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
 
 bool BlockLoops::take_block(WorkerGeneration& generation) {
   generation.meter.work.end();
+  generation.meter.work.set_in_collective(true);
   std::optional<PassTotals> totals = operations_.recorded(generation, loop_name());
   if (!totals && !generation.blocks.is_open(position_.pass)) {
     if (kind_ != Kind::copying) operations_.stop_if_requested(generation);
@@ -347,6 +348,7 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
 
 void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals) {
   generation.meter.switch_to(record::Activity::computing);
+  generation.meter.work.set_in_collective(false);
   operations_.inside_blocks = false;
   position_.after_zero_copy = kind_ != Kind::copying && can_omit_barriers();
   files_.loop_examples = 0;
@@ -360,7 +362,8 @@ void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals
   }
   ++position_.counters.block_loops;
   position_.counters.blocks_before += plan_.blocks.size();
-  if (totals.reduced[0] == 0 || !position_.epoch) return;
+  if (totals.reduced[0] == 0) return;
+  if (!position_.epoch) return position_.after_loop();
   EpochRecord& record = position_.records.back();
   record.samples += static_cast<uint64_t>(totals_.examples);
   record.seconds = totals.ended - position_.epoch->began;

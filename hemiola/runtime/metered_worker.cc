@@ -131,6 +131,7 @@ void MeteredWorker::Port::slow_down() {
 
 void MeteredWorker::Port::note_step(size_t examples) {
   worker_.sampled_->advance();
+  worker_.work.step();
   if (!is_measuring_) return;
   if (worker_.slowdown_ > 1) slow_down();
   const Instant now = worker_.recorder_->now();

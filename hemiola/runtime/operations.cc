@@ -212,6 +212,7 @@ std::vector<double> Operations::run(const Call& call) {
   require_outside_blocks(call.name);
   std::optional<PassTotals> totals;
   const auto attempt = [&](WorkerGeneration& generation) {
+    generation.meter.work.set_in_collective(true);
     if (totals) end_if_concluded(generation);
     if (!totals) totals = recorded(generation, call.name);
     if (!totals) {
@@ -228,6 +229,7 @@ std::vector<double> Operations::run(const Call& call) {
       }
     }
     rows_.refresh_replicas(generation);
+    generation.meter.work.set_in_collective(false);
   };
   slot_.until_done(attempt, [&] {
     if (!totals && before_end) before_end();

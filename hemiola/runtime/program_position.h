@@ -80,6 +80,8 @@ struct ProgramPosition {
 
   // Called when the worker has replayed an operation, or may have jumped to a restart point.
   std::function<void()> after_replay = [] {};
+  // Called when the worker has completed, left or skipped a loop that trains.
+  std::function<void()> after_loop = [] {};
 
   std::optional<Epoch> epoch;        // if set, records.back() has its times and metrics
   std::vector<EpochRecord> records;  // the times and metrics of each epoch

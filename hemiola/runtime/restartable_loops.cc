@@ -160,7 +160,9 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   position_.in_restartable_loop = !state.left;
   if (state.left) ++position_.ended_epoch_loops;
   position_.after_zero_copy = false;
-  return state.left ? std::nullopt : begin_epoch(state.iteration, wanted);
+  if (!state.left) return begin_epoch(state.iteration, wanted);
+  position_.after_loop();
+  return std::nullopt;
 }
 
 std::optional<int> RestartableLoops::begin_epoch(uint32_t index, uint32_t count) {
@@ -193,7 +195,7 @@ std::optional<int> RestartableLoops::next_epoch() {
   slot_.until_done([&](WorkerGeneration& generation) {
     report_records(generation);
     files_.checkpoint_after_epoch(generation, last);
-    if (last) generation.meter.work.end_epochs(position_.ended_epoch_loops);
+    if (last) position_.after_loop();
   });
   if (last) return std::nullopt;
   const std::optional<int> next = begin_epoch(epoch.index + 1, epoch.count);
@@ -212,6 +214,7 @@ void RestartableLoops::leave_epochs() {
   // the epoch is not completed.
   if (position_.epoch && !operations_.inside_blocks && std::uncaught_exceptions() == 0) {
     complete_epoch(true);
+    position_.after_loop();
   }
 }
 

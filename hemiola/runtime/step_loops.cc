@@ -398,6 +398,7 @@ void StepLoops::switch_to_local_steps(const Cursor& loop) {
 void StepLoops::make_restart_point(const Cursor& loop) {
   loops_.make_restart_point(loop.id,
                             {.iteration = loop.index, .count = loop.count, .left = !loop.is_open});
+  if (!loop.is_open) position_.after_loop();
 }
 
 // After a membership change, some workers may already be past the pause. The check for a stop

@@ -44,7 +44,11 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host,
       operations(id, slot, position, rows, replicas, files, expiry),
       blocks(setup.engine(), declared, slot, position, rows, replicas, operations, files, expiry),
       loops(slot, position, operations, files),
-      host_(std::move(host)) {}
+      host_(std::move(host)) {
+  position.after_loop = [this] {
+    if (!position.epoch) meter.work.set_loop_end(position.pass + position.counters.steps);
+  };
+}
 
 void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
   MeteredWorker::Port port(driver_port, meter);
@@ -166,6 +170,7 @@ void Worker::once(const std::function<void()>& action) {
   DiskWait wait(setup.engine().cluster.patience);
   const auto was_run = [](std::span<const double> sums) { return sums[0] > 0; };
   for (bool done = false, is_retry = false; !done; is_retry = true) {
+    meter.work.set_in_collective(true);
     rows.begin_block(block);
     const bool runs_action = query_generation([this](WorkerGeneration& generation) {
       if (generation.catching_up()) return false;

@@ -53,7 +53,7 @@ def test_an_exception_in_all_nodes_fails_the_job():
     assert job.wait() == 1 and not results() and job.events("run_failed")
 
 
-def job_with(fault, nodes=3):
+def job_with(fault, nodes=3, epochs="run.epochs(1)"):
     """Runs `fault` at each place in a program. It sees the variables of at()."""
     return Job(write_script(f"""
         import os, resource, shutil, numpy as np, hemiola
@@ -68,7 +68,7 @@ def job_with(fault, nodes=3):
         w = np.zeros(4, np.float32)
         run = hemiola.join(quiet=True)
         exact = run._exact_steps([("w", 4, True)], save=lambda: [w], load=lambda view: None)
-        for epoch in run.epochs(1):
+        for epoch in {epochs}:
             for step in exact.steps(8):
                 at("step", step)
                 for micro_batch in exact.micro_batches(4):
@@ -76,7 +76,9 @@ def job_with(fault, nodes=3):
                     exact.contribute([w], 1)
             for block in run.blocks(8, 1):
                 at("block", block.start)
+            at("epoch")
         at("end")
+        run.once(lambda: at("once"))
     """), nodes=nodes)
 
 
@@ -102,8 +104,15 @@ def test_a_crash_costs_only_its_node_even_if_the_temporary_folder_is_gone():
     assert job.wait() == 0 and job.events("run_finished", nodes_lost=1)
 
 
-def test_an_exception_of_one_node_after_the_last_epoch_fails_the_command():
-    assert job_with('if (place, node) == (("end",), 0): raise KeyError').wait() == 1
+@pytest.mark.parametrize("epochs, place, fault, code", [
+    ("run.epochs(1)", "end", "raise KeyError", 1),
+    ("range(2)", "end", "raise KeyError", 1),
+    ("run.epochs(1)", "end", "raise_signal(SIGKILL)", 75),
+    ("run.epochs(1)", "epoch", "raise KeyError", 0),
+    ("run.epochs(1)", "once", "raise_signal(SIGKILL)", 0)])
+def test_only_its_own_code_after_training_lets_a_node_fail_the_command(epochs, place, fault, code):
+    job = job_with(f"if (*place, node, restarts) == ({place!r}, 0, 0): {fault}", epochs=epochs)
+    assert job.wait() == code
 
 
 def test_a_job_is_reported_as_failed_although_each_node_expects_the_other_to_continue():
