@@ -97,9 +97,12 @@ void Blame::on_end(const ProcessState& p, bool is_proven, Instant started, Insta
   if (is_proven && p.user_program && !p.is_graceful() && work.is_in_own_code() && work.loop_end > 0)
     ends_after_loop_[p.node] = p;
   // A process may exit long after its report, and must not hide what has happened since.
-  if (is_proven && ended >= last_proven_end_) {
-    last_proven_end_ = ended;
-    faults_in_a_row_ = p.is_fault() ? faults_in_a_row_ + 1 : 0;
+  if (is_proven && p.is_fault() && ended >= last_other_end_) {
+    last_fault_ = std::max(last_fault_, ended);
+    ++faults_in_a_row_;
+  } else if (is_proven && ended >= std::max(last_fault_, last_other_end_)) {
+    last_other_end_ = ended;
+    faults_in_a_row_ = 0;
   }
 
   // The last member reports its exception as the job's failure, just as a bystander would.

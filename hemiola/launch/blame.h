@@ -77,7 +77,7 @@ class Blame {
   std::optional<ProcessState> victim_;  // the last member that was lost or faulty
   std::optional<FailureHistory::Suspect> suspect_;
   bool victim_is_first_ = false;  // neither a fault nor an end in its item has preceded it
-  Instant victim_end_, last_proven_end_;
+  Instant victim_end_, last_fault_, last_other_end_;
   uint32_t faults_in_a_row_ = 0;  // among the ends of proven members
 
   // No other node repeats a program's own code, and after the last loop that code may be what saves

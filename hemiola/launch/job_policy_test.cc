@@ -373,5 +373,19 @@ TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets
   EXPECT_EQ(at(240).kill, std::vector{1u});
 }
 
+TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_throw_exits_last) {
+  FailureHistory history;
+  JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
+  const NodeReport threw{.advanced = true, .outcome = NodeOutcome{kNodeOnlyFailureStatus}};
+  ProcessState processes[] = {{.report = threw, .running = true},
+                              {.node = 1, .report = {.advanced = true}, .running = true}};
+  policy.update(processes, std::nullopt, Instant{});
+  processes[1] = {.node = 1, .report = threw};
+  policy.update(processes, std::nullopt, Instant{} + seconds(1));
+  processes[0].running = false;
+  policy.update({processes, 1}, std::nullopt, Instant{} + seconds(2));
+  EXPECT_EQ(policy.result().restart, JobPolicy::Result::Restart::no);
+}
+
 }  // namespace
 }  // namespace hemiola
