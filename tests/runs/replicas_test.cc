@@ -111,10 +111,22 @@ struct Observations {
     return std::ranges::count(all, all.at(0)) == std::ssize(all);
   }
 
+  // Synchronous rounds over tables leave out the workers that have no block left, so the changes of
+  // the others weigh more.
+  void weigh_by_active_workers() {
+    sum = {};
+    for (const auto& [step, changes] : sum_by_step) {
+      const double weight = kWorkers / static_cast<double>(by_step[step].size());
+      for (uint32_t i = 0; i < kValues; ++i) sum[i] += weight * changes[i];
+    }
+  }
+
   std::array<double, kValues> sum{};
+  std::map<uint32_t, std::array<double, kValues>> sum_by_step;
   std::map<uint32_t, std::vector<Values>> by_step;  // in the first epoch
   std::vector<Values> in_last_step{kWorkers};       // by worker
   std::vector<Values> after_epoch[2];
+  std::vector<int> finishers;              // a lost connection may remove a node
   std::array<uint32_t, kWorkers> steps{};  // by worker, in the first epoch
 };
 
@@ -137,6 +149,7 @@ void change_then_only_average(Run& run, const Job& job, Observations& seen) {
         const float change = job.descends ? descent(run.id(), i, values[i]) : noise;
         values[i] += change;
         seen.sum[i] += change;
+        seen.sum_by_step[seen.steps[run.id()] - 1][i] += change;
       }
     };
     if (level == ApiLevel::copying) {
@@ -162,6 +175,7 @@ void change_then_only_average(Run& run, const Job& job, Observations& seen) {
     seen.after_epoch[epoch].push_back(replica);
     run.barrier();
   }
+  seen.finishers.push_back(run.id());
   run.finish();
 }
 
@@ -183,6 +197,8 @@ Observations observe(const Job& job) {
   const test::TableConditions conditions{.faults = job.faults,
                                          .loses_connections = job.loses_connections};
   conditions.simulate(config, [&](Run& run) { change_then_only_average(run, job, seen); });
+  const bool is_synchronous = job.scheme == "allreduce" || job.scheme.starts_with("local");
+  if (is_synchronous && job.level == ApiLevel::zero_copy) seen.weigh_by_active_workers();
   return seen;
 }
 
@@ -237,7 +253,7 @@ TEST(Replicas, After_lost_connections_all_workers_still_agree) {
     SCOPED_TRACE(job.text());
     const Observations seen = observe(job);
     for (const auto& shown : seen.after_epoch) EXPECT_TRUE(Observations::are_equal(shown));
-    for (const Values& values : seen.in_last_step) expect_near(values, seen.after_epoch[1].at(0));
+    for (const int w : seen.finishers) expect_near(seen.in_last_step[w], seen.after_epoch[1].at(0));
   }
 }
 
