@@ -1,4 +1,4 @@
-// A bounded queue that carries a run's events to a Python thread (python/hemiola/_events.py).
+// A bounded queue that carries a run's events to a Python thread (python/hemiola/_base/events.py).
 //
 // Listeners may run on the thread that sends heartbeats, so they must neither wait for the GIL nor
 // run a user's code.

@@ -1,5 +1,5 @@
-// The messages between the supervisor and a node, for python/hemiola/_ray.py, which relays them to
-// a node in a Ray actor.
+// The messages between the supervisor and a node, for python/hemiola/ray/_broker.py, which relays
+// them to a node in a Ray actor.
 #include "data/files/source.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/launch/node_outcome.h"

@@ -1,6 +1,6 @@
 // Converts Python values to lines of text for the `hemiola` program, or to training data in memory.
 // For speed, integers and plain words are formatted here. All other ids go to an encoder function
-// from python/hemiola/_ids.py, which returns their escaped text.
+// from python/hemiola/_estimators/ids.py, which returns their escaped text.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/unique_ptr.h>
 

@@ -6,38 +6,45 @@ import importlib
 # this package, starts without loading NumPy. Type checkers follow the imports below.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from ._base.arrays import hash_ids
     from ._core import Error
     from ._core import version as __version__
-    from ._engine import JobEnded
-    from ._graph import KnowledgeGraph
-    from ._logistic import LogisticRegression
-    from ._parameter_server.arrays import hash_ids
-    from ._parameter_server.declarations import (SGD, Adagrad, Adam, RowwiseAdagrad, constant,
-                                                 normal, uniform)
-    from ._parameter_server.model_writer import write_model
-    from ._parameter_server.saved import SavedTable
-    from ._parameter_server.table import KeySampler, Table
-    from ._recommender import Recommender
-    from ._report import Report, report
-    from ._run import Run, join
+    from ._estimators.graph import KnowledgeGraph
+    from ._estimators.logistic import LogisticRegression
+    from ._estimators.recommender import Recommender
+    from ._estimators.words import Word2Vec
     from ._runs import RunRecord, load, runs
-    from ._words import Word2Vec
+    from ._runtime.declarations import SGD, Adagrad, Adam, RowwiseAdagrad, constant, normal, uniform
+    from ._runtime.engine import JobEnded
+    from ._runtime.run import Run, join
+    from ._runtime.table import KeySampler, Table
+    from ._saved.model_writer import write_model
+    from ._saved.report import Report, report
+    from ._saved.table import SavedTable
 
 __all__ = ["Adagrad", "Adam", "Error", "JobEnded", "KeySampler", "KnowledgeGraph",
            "LogisticRegression", "Recommender", "Report", "RowwiseAdagrad", "Run", "RunRecord",
            "SGD", "SavedTable", "Table", "Word2Vec", "__version__", "constant", "hash_ids", "join",
            "load", "normal", "report", "runs", "uniform", "write_model"]
 
-_MODULES = {"Error": "_core", "JobEnded": "_engine", "KnowledgeGraph": "_graph",
-            "LogisticRegression": "_logistic", "Recommender": "_recommender", "Run": "_run",
-            "RunRecord": "_runs", "Word2Vec": "_words", "__version__": "_core", "join": "_run",
-            "load": "_runs", "runs": "_runs", "hash_ids": "_parameter_server.arrays",
-            "write_model": "_parameter_server.model_writer",
-            "SavedTable": "_parameter_server.saved",
-            **dict.fromkeys(["Report", "report"], "_report"),
-            **dict.fromkeys(["KeySampler", "Table"], "_parameter_server.table"),
-            **dict.fromkeys(["SGD", "Adagrad", "RowwiseAdagrad", "Adam", "constant", "normal",
-                             "uniform"], "_parameter_server.declarations")}
+_NAMES_BY_MODULE = {
+    "_base.arrays": ["hash_ids"],
+    "_core": ["Error", "__version__"],
+    "_estimators.graph": ["KnowledgeGraph"],
+    "_estimators.logistic": ["LogisticRegression"],
+    "_estimators.recommender": ["Recommender"],
+    "_estimators.words": ["Word2Vec"],
+    "_runs": ["RunRecord", "load", "runs"],
+    "_runtime.declarations": ["SGD", "Adagrad", "Adam", "RowwiseAdagrad", "constant", "normal",
+                              "uniform"],
+    "_runtime.engine": ["JobEnded"],
+    "_runtime.run": ["Run", "join"],
+    "_runtime.table": ["KeySampler", "Table"],
+    "_saved.model_writer": ["write_model"],
+    "_saved.report": ["Report", "report"],
+    "_saved.table": ["SavedTable"],
+}
+_MODULES = {name: module for module, names in _NAMES_BY_MODULE.items() for name in names}
 
 
 def __getattr__(name):

@@ -30,12 +30,12 @@ def on_ray(words, command):
     import signal
     import subprocess
 
+    from ._base.optional import import_optional
+    from ._base.program import environment_without_ranks, killed_with_parent
     from ._core import Error, job_name_of
-    from ._optional import import_optional
-    from ._program import environment_without_ranks, killed_with_parent
     ray = import_optional("ray", "--on ray")
-    from ._ray import Broker
-    from ._ray_program import UserProgram
+    from .ray._broker import Broker
+    from .ray._program import UserProgram
     try:
         ray.init(os.environ.get("RAY_ADDRESS", "auto"), logging_level="error", log_to_driver=False)
     except ConnectionError:
@@ -63,7 +63,7 @@ def main():
     may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
     try:
         if may_name_parquet and words[0] in COMMANDS_THAT_READ_DATA:
-            from ._parquet import with_csv_copies
+            from ._estimators.parquet import with_csv_copies
             words = with_csv_copies(words)
         for at in range(len(words)):
             if words[at:at + 2] == ["--on", "ray"] and (command or words[0] != "run"):

@@ -9,11 +9,11 @@ from typing import Any
 import numpy as np
 
 from . import _core
+from ._base.optional import import_optional
 from ._core import Error
-from ._optional import import_optional
-from ._parameter_server.saved import SavedTable
-from ._report import notebook_html
-from ._saved import json_object, model_files, read_inside
+from ._saved.files import json_object, model_files, read_inside
+from ._saved.report import notebook_html
+from ._saved.table import SavedTable
 
 
 def keyed_vectors(names, values):

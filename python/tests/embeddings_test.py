@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 import torch
 from conftest import ROOT
-from hemiola._exit import end_open_run
+from hemiola._runtime.exit import end_open_run
 from hemiola.torch import Embedding, EmbeddingBag
 from hemiola.torch._embeddings.batch_ids import BatchIds
 from hemiola.torch._table_steps.loader import _TablePass

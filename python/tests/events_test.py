@@ -14,7 +14,8 @@ import numpy as np
 import pytest
 import sklearn
 from conftest import clicks, wait_until
-from hemiola import _core, _events
+from hemiola import _core
+from hemiola._base import events as _events
 from jobs import Job, events_in, write_script
 
 
@@ -105,7 +106,7 @@ def test_a_callback_must_be_callable():
 def test_an_exiting_script_delivers_its_events_unless_the_callback_is_stuck(is_stuck, ending, code):
     job = Job(write_script(f"""
         import json, threading
-        import hemiola, hemiola._events
+        import hemiola, hemiola._base.events
 
         def note(event):
             if {is_stuck}:
@@ -114,7 +115,7 @@ def test_an_exiting_script_delivers_its_events_unless_the_callback_is_stuck(is_s
                 print(json.dumps(event), file=file)
 
         if {is_stuck}:
-            hemiola._events.CALLBACK_TIMEOUT_SECONDS = 0.1
+            hemiola._base.events.CALLBACK_TIMEOUT_SECONDS = 0.1
         run = hemiola.join(on_event=note)
         for epoch in run.epochs(3):
             run.log(score=epoch)

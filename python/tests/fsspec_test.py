@@ -12,8 +12,8 @@ from pathlib import Path
 import hemiola
 import pytest
 from conftest import COMMAND
-from hemiola._checkpoint_store import CheckpointStore, LocalCheckpoint
-from hemiola._publish import open_atomically
+from hemiola._base.publish import open_atomically
+from hemiola._saved.checkpoint_store import CheckpointStore, LocalCheckpoint
 
 fsspec = pytest.importorskip("fsspec")
 pytest.importorskip("s3fs")
@@ -208,7 +208,7 @@ def test_a_new_connection_can_be_made_while_the_interpreter_exits(s3, url):
     newest = max(Path("runs").glob("job/*/checkpoints/ckpt-*"))
     script = f"""
 import atexit
-from hemiola._remote_checkpoints import RemoteCheckpoints
+from hemiola._runtime.remote_checkpoints import RemoteCheckpoints
 remote = RemoteCheckpoints("{url}")
 atexit.register(lambda: (remote.upload("{newest}"), remote.close()))
 """

@@ -18,8 +18,9 @@ import numpy_program
 import pytest
 import ray
 from conftest import COMMAND, ROOT, command, ratings, wait_until
-from hemiola import _exit, _ray_files
-from hemiola._ray_node import in_thread
+from hemiola._runtime import exit as _exit
+from hemiola.ray import _files as _ray_files
+from hemiola.ray._node import in_thread
 from jobs import Job, events_in, write_script
 from pages_test import run_page
 from ray.cluster_utils import Cluster

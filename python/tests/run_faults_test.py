@@ -9,7 +9,7 @@ from pathlib import Path
 
 import numpy_program
 import pytest
-from hemiola import _exit
+from hemiola._runtime import exit as _exit
 from jobs import Job, write_script
 
 PROGRAM = numpy_program.__file__

@@ -9,7 +9,8 @@ from pathlib import Path
 import hemiola
 import numpy as np
 import pytest
-from hemiola import _publish, _state
+from hemiola._base import publish as _publish
+from hemiola._runtime import state as _state
 from jobs import Job, write_script
 
 

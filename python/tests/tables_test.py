@@ -320,7 +320,7 @@ def test_a_damaged_table_is_refused():
 
 
 def test_a_job_starts_from_pretrained_vectors(monkeypatch):
-    monkeypatch.setattr("hemiola._parameter_server.saved.BATCH_BYTES", 10_000)
+    monkeypatch.setattr("hemiola._saved.table.BATCH_BYTES", 10_000)
     names, vectors = [f"name {n}" for n in range(3000)], numbered(3000, 2)
     hemiola.write_model("arrays", {"words": (names, vectors), "dense": vectors,
                                    "new": ([], np.empty((0, 5)))})
@@ -351,7 +351,7 @@ def test_invalid_pretrained_vectors_are_rejected_and_no_model_is_written():
 
 def test_vectors_are_imported_from_and_exported_to_parquet(monkeypatch):
     arrow, parquet = pytest.importorskip("pyarrow"), pytest.importorskip("pyarrow.parquet")
-    monkeypatch.setattr("hemiola._parameter_server.saved.BATCH_BYTES", 32)
+    monkeypatch.setattr("hemiola._saved.table.BATCH_BYTES", 32)
     names, vectors = list("abcde"), numbered(5, 2)
     parquet.write_table(arrow.table({"id": names, "vector": vectors.tolist()}), "theirs.parquet")
     hemiola.write_model("first", {"t": "theirs.parquet"})

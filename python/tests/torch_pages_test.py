@@ -6,7 +6,7 @@ from pathlib import Path
 import pages_test
 import pytest
 from conftest import ROOT
-from hemiola._exit import end_open_run
+from hemiola._runtime.exit import end_open_run
 
 
 @pytest.mark.parametrize("page", pages_test.TORCH_PAGES, ids=lambda page: page.stem)

@@ -18,7 +18,7 @@ import pytest
 import safetensors.torch
 import torch
 from conftest import ROOT
-from hemiola import _means
+from hemiola._runtime import means as _means
 from hemiola.torch._prefetch import Prefetcher
 from hemiola.torch._state import TrainingState
 from torch import nn

@@ -18,7 +18,7 @@ def test_the_wheel_is_small_and_has_types():
     names = zipfile.ZipFile(wheel).namelist()
     assert wheel.stat().st_size <= 10e6 and not [name for name in names if "curl" in name]
     assert {"hemiola/py.typed", "hemiola/_core.pyi",
-            "hemiola/_parameter_server/table.py"} <= set(names)
+            "hemiola/_runtime/table.py"} <= set(names)
     assert command("--version").split() == ["hemiola", hemiola.__version__]
 
 

@@ -13,8 +13,8 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from .. import _exit, _means
 from .._core import Error
+from .._runtime import exit as _exit, means as _means
 from ..torch import Run
 from .packing import has_plain_containers, pack, unpack
 

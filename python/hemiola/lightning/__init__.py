@@ -7,8 +7,8 @@ whole job, however many nodes it has. On a slow network, use Strategy(scheme="di
 docs/python/frameworks.md.
 """
 
+from .._base.optional import import_optional
 from .._frameworks import check_version
-from .._optional import import_optional
 
 import_optional("lightning", "hemiola.lightning")
 check_version("lightning", tested=(2, 6))

@@ -13,7 +13,7 @@ docs/python/pytorch.md is the tutorial. A model with an Embedding or an Embeddin
 loop and other guarantees (docs/python/embeddings.md).
 """
 
-from .._optional import import_optional
+from .._base.optional import import_optional
 
 import_optional("torch", "hemiola.torch")
 

@@ -7,7 +7,7 @@ from typing import Any
 import torch
 
 from .._core import Error
-from .._means import Sums
+from .._runtime.means import Sums
 from ._exact_loader import ExactLoader
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions

@@ -8,9 +8,9 @@ import torch
 from .._core import Error
 from ._embeddings.modules import embeddings_in
 from ._exact_run import ExactRun
-from ._table_steps.run import TableRun
 from ._refusals import check_model, check_objects, check_optimizers, state_objects
 from ._run import Run
+from ._table_steps.run import TableRun
 
 _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every")
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from .._errors import error_with_code
+from .._base.errors import error_with_code
 
 _ADVICE = "resume with the script that wrote it, or start a new run from its saved model"
 

@@ -12,7 +12,7 @@ import numpy as np
 import torch
 
 from .._core import Error
-from .._exact_steps import AveragedValues
+from .._runtime.exact_steps import AveragedValues
 from ._buffers import BuffersAtJoin, persistent_buffers
 
 NAME = "dense"  # in settings and saved models, the name of the parameters outside embeddings

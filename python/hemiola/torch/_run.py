@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 import torch
 
-from .. import _run
 from .._core import Error
+from .._runtime import run as _run
 from ._loader import Collate, Loader, LoaderOptions, load_examples
 from ._refusals import check_dataset
 from ._safetensors import model_file_parts

@@ -11,7 +11,7 @@ import torch
 from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
-from .._exact_steps import ExactSteps
+from .._runtime.exact_steps import ExactSteps
 from ._gradients import Gradients, MeanGradients
 from ._replica import Replica
 from ._state import TrainingState

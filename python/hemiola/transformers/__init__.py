@@ -7,8 +7,8 @@ them are one step of the whole job, however many nodes it has. On a slow network
 scheme="diloco"; the result then does depend on the nodes. See docs/python/frameworks.md.
 """
 
+from .._base.optional import import_optional
 from .._frameworks import check_version
-from .._optional import import_optional
 from ._environment import hide_launcher
 
 for _package in ("torch", "accelerate", "transformers"):

@@ -9,10 +9,10 @@ from typing import Any, Protocol
 import torch
 
 from ..._core import Error
-from ..._engine import whole_number
-from ..._parameter_server.declarations import Adagrad, RowOptimizer, normal
-from ..._parameter_server.table import Table
-from ..._run import Run
+from ..._runtime.declarations import Adagrad, RowOptimizer, normal
+from ..._runtime.engine import whole_number
+from ..._runtime.run import Run
+from ..._runtime.table import Table
 from .bags import SumOfBags
 
 _ID_TYPES = (torch.int64, torch.uint64, torch.int32)

@@ -8,8 +8,8 @@ import torch
 
 from ... import _core
 from ..._core import Error
-from ..._parameter_server.table import Table, init_fields
 from ..._runs import RunRecord
+from ..._runtime.table import Table, init_fields
 from .bags import SumOfBags
 from .tables import flat_ids
 

@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
+from ..._base.arrays import as_ids
 from ..._core import Error, Pulled
-from ..._parameter_server.arrays import as_ids
-from ..._parameter_server.table import Table, pull_buffers
-from ..._run import Run
+from ..._runtime.run import Run
+from ..._runtime.table import Table, pull_buffers
 from .bags import SumOfBags
 from .batch_ids import BatchIds, IdPlace
 

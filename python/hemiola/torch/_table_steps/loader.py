@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..._base.errors import error_with_code
 from ..._core import Error
-from ..._errors import error_with_code
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from ..._run import Run
+from ..._runtime.run import Run
 
 NAME = "progress"  # of the table, which has a row for each pass
 

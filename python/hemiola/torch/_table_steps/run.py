@@ -6,8 +6,8 @@ from typing import Any
 
 import torch
 
+from ..._base.publish import save_model_file
 from ..._core import Error
-from ..._publish import save_model_file
 from .. import _replica as replica
 from .._buffers import persistent_buffers
 from .._embeddings.modules import connect, declarations_in, embeddings_in

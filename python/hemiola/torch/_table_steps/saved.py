@@ -12,8 +12,8 @@ import numpy as np
 import torch
 
 from ..._core import Error
-from ..._parameter_server import model_writer
 from ..._runs import load
+from ..._saved import model_writer
 from .. import _replica as replica
 from .._embeddings.modules import connect, declarations_in, embeddings_in
 from .._embeddings.saved_rows import SavedRows

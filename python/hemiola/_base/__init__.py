@@ -1,0 +1,1 @@
+"""What all other parts use: errors, arguments, files, events, and the C++ program."""

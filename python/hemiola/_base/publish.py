@@ -1,0 +1,61 @@
+"""Writes a file so that it appears completely or not at all."""
+
+import contextlib
+import glob
+import os
+import secrets
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from .._core import Error
+from .optional import import_optional
+
+_DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
+
+
+@contextlib.contextmanager
+def open_atomically(path: str | os.PathLike, *, supersede: bool = False) -> Iterator[BinaryIO]:
+    """An open file, which appears at a local path or an fsspec URL unless the block raises.
+
+    With `supersede`, any writer that has begun the same local file earlier can no longer finish.
+    """
+    if "://" in os.fspath(path):
+        # A transaction covers all files of a file system object, so this one must not be shared
+        # with the thread that uploads checkpoints.
+        files, name = import_optional("fsspec", "saving to a URL").core.url_to_fs(
+            os.fspath(path), skip_instance_cache=True)
+        if "file" not in files.protocol:
+            with files.transaction, files.open(name, "wb") as file:
+                yield file
+            return
+        path = name
+    target = Path(path)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if supersede:
+        for earlier in target.parent.glob(f".{glob.escape(target.name)}."
+                                          + "[0-9a-f]" * _DRAFT_DIGITS):
+            earlier.unlink(missing_ok=True)
+    draft = target.with_name(f".{target.name}.{secrets.token_hex(_DRAFT_DIGITS // 2)}")
+    try:
+        with open(draft, "wb") as file:
+            yield file
+            file.flush()
+            os.fsync(file.fileno())
+        try:
+            draft.replace(target)
+        except FileNotFoundError:
+            raise Error(f"{target} was not written, because another process has begun to write it "
+                        "in the meantime, or has removed its folder") from None
+    finally:
+        draft.unlink(missing_ok=True)
+
+
+def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[Any]]) -> None:
+    """Keeps an earlier leader that was suspended from later replacing this model with its own.
+
+    The file is opened before `make_parts` runs, to cover a suspension during the serialisation.
+    """
+    with open_atomically(path, supersede=True) as file:
+        for part in make_parts():
+            file.write(part)

@@ -1,1 +1,0 @@
-"""Tables for Python scripts. docs/python/tables.md is the guide."""

@@ -1,0 +1,1 @@
+"""The core: hemiola.join(), Run and its tables, on NumPy arrays."""

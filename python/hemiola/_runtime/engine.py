@@ -1,0 +1,220 @@
+"""The lifetime of the C++ engine behind a Run, and the exceptions that end it.
+
+Errors that are not the script's fault become JobEnded, a SystemExit, because a traceback would hide
+the reason and Python's exit code 1 would mislead a scheduler.
+"""
+
+import contextlib
+import functools
+import operator
+import os
+import sys
+import traceback
+from collections.abc import Callable, Generator
+from typing import Any
+
+from .. import _core
+from .._base.events import EventCallback, EventDelivery
+from .._core import Error
+from .._saved.files import MANIFEST, json_object, read_inside
+from .remote_checkpoints import RemoteCheckpoints
+
+# These are raised as Error, with a traceback. All other codes become JobEnded.
+USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
+
+# Every call must know whether it is in a forked child, and os.getpid() is a system call.
+_this_process = [os.getpid()]
+os.register_at_fork(after_in_child=lambda: _this_process.append(os.getpid()))
+
+
+class JobEnded(SystemExit):
+    """The job has ended for this process. If uncaught, the process exits without a traceback.
+
+    Attributes:
+        code: the exit code, as in docs/reference/endings.md.
+        reason: the cause, such as "interrupted", "left", "removed" or "job_over".
+        message: the cause as a sentence.
+    """
+
+    code: int
+
+    def __init__(self, reason: str, message: str):
+        super().__init__(reason, message)
+        self.code, self.reason, self.message = _core.exit_code(reason), reason, message
+
+    def __str__(self) -> str:
+        return self.message
+
+
+def whole_number(value: int, what: str, least: int = 0, most: int = 2**63 - 1) -> int:
+    """Checks an argument for the engine, whose own conversion would give no useful message."""
+    if not hasattr(value, "__index__") or operator.index(value) < least:
+        raise Error(f"{what} must be a whole number of at least {least}, not {value!r}")
+    if operator.index(value) > most:
+        raise Error(f"{what} must be at most {most}, not {value!r}")
+    return operator.index(value)
+
+
+def describe(error: BaseException) -> str:
+    if isinstance(error, SystemExit):
+        return f"the script has called exit({error.code!r})"
+    text = f"{type(error).__name__}: {error}" if str(error) else type(error).__name__
+    if isinstance(error, MemoryError):
+        text = f"out of memory ({text})"
+    for frame in traceback.extract_tb(error.__traceback__)[-1:]:
+        text += f" ({os.path.basename(frame.filename)}, line {frame.lineno})"
+    return text.encode(errors="replace").decode()
+
+
+def exception_for(error: Error) -> BaseException:
+    if error.code in USER_ERROR_CODES:
+        return error
+    # Our launcher prints why a node has ended, and a stopped run has reported that itself.
+    if not _core.has_supervisor() and error.code != "interrupted":
+        print(f"hemiola: {error}", file=sys.stderr, flush=True)
+    return JobEnded(error.code, str(error))
+
+
+def _wait_for_uploads(remote: RemoteCheckpoints) -> None:
+    try:
+        remote.close()
+    except Error as error:
+        # The launcher has already received the job's outcome, so it will not print this error.
+        print(f"hemiola: {error}", file=sys.stderr, flush=True)
+        raise JobEnded(error.code, str(error)) from None
+
+
+def _is_saved_model(folder: str) -> bool:
+    manifest = read_inside(folder, MANIFEST)
+    return bool(manifest) and "run" not in json_object(manifest, os.path.join(folder, MANIFEST))
+
+
+def _newest_checkpoint_or(model: str, remote: RemoteCheckpoints) -> str:
+    return remote.fetch() or model
+
+
+class Engine:
+    """Owns a _core.Worker. `release` is called before its memory is freed."""
+
+    def __init__(self, release: Callable[[], None], checkpoint_url: str | None,
+                 on_event: EventCallback | None, **config: Any):
+        self._listeners = contextlib.ExitStack()  # they are closed after the worker
+        self._user_events: EventDelivery | None = None
+        try:
+            self._worker: _core.Worker | None = self._join(checkpoint_url, on_event, config)
+        except BaseException as error:
+            self._listeners.close()
+            if isinstance(error, Error) and error.code not in USER_ERROR_CODES:
+                raise exception_for(error) from None
+            raise
+        self._release, self._process = release, _this_process[-1]
+        self._history: list[dict[str, float]] = []  # close() saves this and `_folder`
+        self._folder = ""
+        self._ending: BaseException | None = None
+        # A generator cannot tell whether it was left by `break` or by an exception.
+        self._has_left_a_loop = False
+        self._handled_before_loop: BaseException | None = None
+
+    def _join(self, checkpoint_url: str | None, on_event: EventCallback | None,
+              config: dict[str, Any]) -> _core.Worker:
+        queues, fetch = [], None
+        if on_event is not None:
+            self._user_events = self._listeners.enter_context(EventDelivery(on_event))
+            queues.append(self._user_events.queue)
+        if checkpoint_url:
+            remote = RemoteCheckpoints(checkpoint_url)
+            self._listeners.callback(_wait_for_uploads, remote)
+            # Uploads have their own queue, so that a slow `on_event` cannot delay them.
+            uploads = EventDelivery(remote.on_event, waits_forever=True)
+            queues.append(self._listeners.enter_context(uploads).queue)
+            fetch = remote.fetch
+        # The engine calls `fetch` if the job has no other checkpoint.
+        if config["resume"] not in (None, "", "auto"):
+            start = os.path.abspath(config["resume"])
+            if checkpoint_url and _is_saved_model(start):
+                # The model is only where the job begins, so the job's own checkpoints come first.
+                config = config | {"resume": "auto" if config["folder"] else None}
+                fetch = functools.partial(_newest_checkpoint_or, start, remote)
+            elif _core.has_supervisor():  # under `hemiola run` the engine ignores `resume`
+                fetch = functools.partial(os.path.abspath, start)
+        return _core.Worker(**config, fetch_checkpoint=fetch, event_queues=queues)
+
+    @property
+    def is_open(self) -> bool:
+        """False after close(), and in a forked child, which has none of the engine's threads."""
+        return self._worker is not None and self._process == _this_process[-1]
+
+    def call(self, method: str, *arguments: Any) -> Any:
+        """Calls a method of the worker, and closes it if the job has ended for this process."""
+        worker = self._worker
+        if worker is None or self._process != _this_process[-1]:
+            if isinstance(self._ending, JobEnded):
+                raise self._ending
+            raise Error("this run has ended, or belongs to another process; call hemiola.join() "
+                        "again, or load its saved model")
+        if self._user_events and self._is_in_on_event():
+            raise Error("on_event runs in a thread of its own, so it cannot use the Run; take what "
+                        "it needs from the events")
+        try:
+            return getattr(worker, method)(*arguments)
+        except BaseException as error:
+            if worker.callback_failed():  # the exception has interrupted an engine operation
+                self.close(error)
+                raise
+            if not isinstance(error, Error) or error.code in USER_ERROR_CODES:
+                raise
+            self.close(error)
+            self._ending = exception_for(error)
+        raise self._ending
+
+    def loop(self, method: str, *arguments: Any) -> Generator[int, None, None]:
+        """The values of one of the engine's loops. Closing the generator leaves the loop."""
+        number, handled_before = self.call(method, *arguments), sys.exception()
+        try:
+            while (value := self.call("next", number)) is not None:
+                self._has_left_a_loop = False
+                yield value
+        except GeneratorExit:
+            self._has_left_a_loop, self._handled_before_loop = True, handled_before
+            raise
+        finally:
+            if self._worker and self.is_open:
+                self._worker.leave(number)
+
+    def exception_that_left_a_loop(self) -> BaseException | None:
+        """The exception that is being handled, if it may have ended the last loop."""
+        error = sys.exception()
+        is_new = self.is_open and self._has_left_a_loop and error is not self._handled_before_loop
+        return error if is_new else None
+
+    def history(self) -> list[dict[str, float]]:
+        return self.call("history") if self.is_open else self._history
+
+    def folder(self) -> str:
+        """The run's folder, or "" if this process does not know it."""
+        worker = self._worker
+        return worker.folder() if worker and self.is_open else self._folder
+
+    def flush_events(self) -> None:
+        if self._user_events:
+            self._user_events.flush()
+
+    def close(self, error: BaseException | None = None) -> None:
+        """Frees the engine. An Error fails the job, and any other exception only this node."""
+        worker = self._worker
+        if worker is None or not self.is_open or worker.is_in_call() or self._is_in_on_event():
+            return
+        self._worker = None
+        try:
+            self._history, self._folder = worker.history(), worker.folder()
+            self._release()
+        finally:
+            if isinstance(error, Error):
+                worker.fail_job(str(error), error.code)
+            elif error is not None:
+                worker.fail_node(describe(error))
+            worker.close()
+            self._listeners.close()
+
+    def _is_in_on_event(self) -> bool:
+        return self._user_events is not None and self._user_events.is_current_thread()

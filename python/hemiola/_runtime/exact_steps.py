@@ -1,0 +1,76 @@
+"""Exact steps for the integrations with frameworks: a mirror of include/hemiola/exact_steps.h."""
+
+from collections.abc import Callable, Generator, Iterable
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from .engine import Engine
+
+
+class AveragedValues(NamedTuple):
+    values: np.ndarray
+    statistics: int = 0
+    copy_from_model: Callable[[], object] | None = None
+    copy_to_model: Callable[[], object] | None = None
+
+
+def find_non_finite_array(parts: Iterable[Any]) -> str:
+    """Names the first array of floats in a saved state that is not finite, or returns ""."""
+    for number, part in enumerate(parts):
+        if isinstance(part, np.ndarray) and part.dtype.kind == "f" and not np.isfinite(part).all():
+            return f"save()[{number}]"
+    return ""
+
+
+class ExactSteps:
+    def __init__(self, engine: Engine):
+        self._engine = engine
+
+    def steps(self, count: int, data: str = "") -> Generator[int, None, None]:
+        return self._engine.loop("steps", count, data)
+
+    def micro_batches(self, count: int) -> Generator[int, None, None]:
+        return self._engine.loop("micro_batches", count)
+
+    def contribute(self, tensors: Iterable[Any], examples: int, weight: float = -1,
+                   values: Iterable[float] = ()) -> bool:
+        """Returns False if another worker was faster.
+
+        Each tensor is a contiguous float32 buffer, or None if unused. A negative `weight` stands
+        for `examples`. The first of `values` is reported as the loss.
+        """
+        return self._engine.call("contribute", list(tensors), int(examples), float(weight),
+                                 [float(value) for value in values])
+
+    def result(self, tensor: int) -> np.ndarray | None:
+        """The last step's result for a tensor, or None if no micro-batch has used it.
+
+        It is a writable view of the engine's memory, whose values are valid until the next call of
+        micro_batches(). It keeps that memory and the lock of the run's folder alive.
+        """
+        return self._engine.call("result", tensor)
+
+    def totals(self) -> tuple[int, float, list[float]]:
+        """The last step's examples, its weight, and the weighted means of its values."""
+        return self._engine.call("step_totals")
+
+    def upcoming(self) -> list[tuple[int, int]]:
+        """The micro-batches that this worker will probably get next, as (steps ahead, index)."""
+        return self._engine.call("upcoming")
+
+    @property
+    def steps_done(self) -> int:
+        return self._engine.call("steps_done")
+
+    @property
+    def loop_number(self) -> int:
+        return self._engine.call("loop_number")
+
+    @property
+    def is_local(self) -> bool:
+        return self._engine.call("is_local")
+
+    @property
+    def is_up_to_date(self) -> bool:
+        return self._engine.call("is_up_to_date")

@@ -1,0 +1,1 @@
+"""What a job leaves behind: run folders, models, reports, and checkpoints at a URL."""
