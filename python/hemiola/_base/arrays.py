@@ -1,9 +1,10 @@
-"""Converts a script's arguments to contiguous arrays of int64 or float32, copying only if needed.
+"""Converts arguments to integers, or to contiguous int64 or float32 arrays without needless copies.
 
 A conversion must keep the meaning. Float ids are rejected, as they may have lost their low bits.
 """
 
 import numbers
+import operator
 from typing import Any
 
 import numpy as np
@@ -12,6 +13,15 @@ from .. import _core
 from .._core import Error
 
 INT64, UINT64, FLOAT32 = np.dtype(np.int64), np.dtype(np.uint64), np.dtype(np.float32)
+
+
+def whole_number(value: int, what: str, least: int = 0, most: int = 2**63 - 1) -> int:
+    """Checks an argument for the engine, whose own conversion would give no useful message."""
+    if not hasattr(value, "__index__") or operator.index(value) < least:
+        raise Error(f"{what} must be a whole number of at least {least}, not {value!r}")
+    if operator.index(value) > most:
+        raise Error(f"{what} must be at most {most}, not {value!r}")
+    return operator.index(value)
 
 
 def _contiguous(array: np.ndarray, dtype: np.dtype) -> np.ndarray:

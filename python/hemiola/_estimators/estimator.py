@@ -22,8 +22,6 @@ from typing import Any, ClassVar, Self
 
 import numpy as np
 
-from .. import _runs
-from .._base import program as _program
 from .._base.errors import error_with_code
 from .._base.events import delivery_to
 from .._base.temp import process_temp_folder, temporary_path
@@ -31,6 +29,8 @@ from .._core import Error, Memory, has_record
 from .._saved.files import (json_object, learning_parameters, model_files, open_inside, plain_name,
                             read_inside)
 from .._saved.report import notebook_html
+from .._saved.run_folder import RunFolder, find_run
+from . import training
 from .frames import columns_by_name, is_text_file, write_table
 from .ids import Ids, is_number
 
@@ -55,7 +55,7 @@ def not_fitted(message):
 
 def temporary_run():
     """Returns the record of a new temporary run folder, which is deleted with the record."""
-    run = _runs.RunRecord(tempfile.mkdtemp(prefix="model_", dir=process_temp_folder()))
+    run = RunFolder(tempfile.mkdtemp(prefix="model_", dir=process_temp_folder()))
     # Unlike weakref.finalize, this also runs when a child of `multiprocessing` exits, and only in
     # the process that created it. At exit, the main process leaves its folders for
     # process_temp_folder() to delete, so that an `atexit` handler can still save a model.
@@ -169,7 +169,7 @@ class Estimator:
         return "_run" in vars(self)
 
     @property
-    def run_(self) -> _runs.RunRecord:
+    def run_(self) -> RunFolder:
         """The run that has trained this estimator, with its history, plot() and to_parquet().
 
         After a refit, its history and result are still those measured on the held-out data.
@@ -195,10 +195,10 @@ class Estimator:
         refit_source = source.copy() if may_refit and isinstance(source, Memory) else source
         with delivery_to(on_event) as delivery:
             interrupted = self._run_program(source, settings, run, start, delivery)
-            if may_refit and not interrupted and has_held_out(_runs.RunRecord(run.path)):
+            if may_refit and not interrupted and has_held_out(RunFolder(run.path)):
                 interrupted = self._refit(refit_source, settings, run, start, delivery)
         if start:
-            self._carry_over(_runs.RunRecord(run.path))
+            self._carry_over(RunFolder(run.path))
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
         (run.path / METADATA_FILE).write_text(self._estimator_json(metadata))
         self._set_run(run)
@@ -262,7 +262,7 @@ class Estimator:
     def _run_program(self, source, settings, run, start, delivery):
         """Runs one training, and returns whether it was interrupted."""
         try:
-            return _program.train(source, settings, run, self.nodes, self.verbose, start, delivery)
+            return training.train(source, settings, run, self.nodes, self.verbose, start, delivery)
         except Error as error:
             text = self._with_parameter_names(str(error))
             if start and error.code == "incompatible":
@@ -441,7 +441,7 @@ class Estimator:
         path = os.path.expanduser(path)
         if Path(path).name == "model" and Path(path).with_name(METADATA_FILE).exists():
             path = Path(path).parent
-        saved, run, self = _runs.load(path), temporary_run(), cls()
+        saved, run, self = find_run(path), temporary_run(), cls()
         if (kind := saved._kind) not in cls._KINDS:
             raise Error(f"{path} holds a model of kind {kind}, which {cls.__name__} cannot load; "
                         "hemiola.load() opens any run")

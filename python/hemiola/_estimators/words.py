@@ -10,7 +10,7 @@ from .. import _core
 from .._base.events import EventCallback
 from .._base.temp import temporary_path
 from .._core import Error
-from .._runs import keyed_vectors
+from .._saved.run_folder import keyed_vectors
 from .estimator import Estimator, is_collection
 from .frames import as_list, is_path, is_text_file, open_table
 from .ids import Ids

@@ -6,7 +6,6 @@ the reason and Python's exit code 1 would mislead a scheduler.
 
 import contextlib
 import functools
-import operator
 import os
 import sys
 import traceback
@@ -44,15 +43,6 @@ class JobEnded(SystemExit):
 
     def __str__(self) -> str:
         return self.message
-
-
-def whole_number(value: int, what: str, least: int = 0, most: int = 2**63 - 1) -> int:
-    """Checks an argument for the engine, whose own conversion would give no useful message."""
-    if not hasattr(value, "__index__") or operator.index(value) < least:
-        raise Error(f"{what} must be a whole number of at least {least}, not {value!r}")
-    if operator.index(value) > most:
-        raise Error(f"{what} must be at most {most}, not {value!r}")
-    return operator.index(value)
 
 
 def describe(error: BaseException) -> str:

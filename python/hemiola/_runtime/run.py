@@ -20,6 +20,7 @@ from typing import Any, NamedTuple, Self, SupportsFloat, TypeVar
 
 import numpy as np
 
+from .._base.arrays import whole_number
 from .._base.errors import is_disk_full
 from .._base.events import EventCallback
 from .._base.publish import save_model_file
@@ -27,7 +28,7 @@ from .._core import Error
 from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, state as _state
 from .declarations import RowOptimizer
-from .engine import Engine, describe, whole_number
+from .engine import Engine, describe
 from .exact_steps import AveragedValues, ExactSteps, find_non_finite_array
 from .table import (KeySampler, Table, declare_replica, number_of, prefetch_tables, pull_tables,
                     push_tables)

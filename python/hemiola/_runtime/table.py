@@ -9,11 +9,11 @@ from typing import Any
 import numpy as np
 
 from .. import _core
-from .._base.arrays import as_floats, as_ids
+from .._base.arrays import as_floats, as_ids, whole_number
 from .._base.errors import error_with_code
 from .._core import Error
 from .declarations import Init, RowOptimizer, finite_number, optimizer_fields
-from .engine import Engine, whole_number
+from .engine import Engine
 
 MAX_COUNT = 2**32 - 1
 _NUMPY = _core.NumPy()

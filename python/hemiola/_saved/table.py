@@ -7,11 +7,10 @@ from typing import Any
 import numpy as np
 
 from .. import _core
-from .._base.arrays import FLOAT32, INT64, as_floats, as_ids
+from .._base.arrays import FLOAT32, INT64, as_floats, as_ids, whole_number
 from .._base.optional import import_optional
 from .._base.publish import open_atomically
 from .._core import Error
-from .._runtime.engine import whole_number
 
 BATCH_BYTES = 16 << 20
 

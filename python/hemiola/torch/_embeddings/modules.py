@@ -8,9 +8,9 @@ from typing import Any, Protocol
 
 import torch
 
+from ..._base.arrays import whole_number
 from ..._core import Error
 from ..._runtime.declarations import Adagrad, RowOptimizer, normal
-from ..._runtime.engine import whole_number
 from ..._runtime.run import Run
 from ..._runtime.table import Table
 from .bags import SumOfBags

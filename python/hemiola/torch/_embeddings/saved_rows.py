@@ -8,8 +8,8 @@ import torch
 
 from ... import _core
 from ..._core import Error
-from ..._runs import RunRecord
 from ..._runtime.table import Table, init_fields
+from ..._saved.run_folder import RunFolder
 from .bags import SumOfBags
 from .tables import flat_ids
 
@@ -17,7 +17,7 @@ from .tables import flat_ids
 class SavedRows:
     """The RowSource of a saved model, whose files are mapped into memory."""
 
-    def __init__(self, record: RunRecord, declarations: Mapping[str, Mapping[str, Any]]) -> None:
+    def __init__(self, record: RunFolder, declarations: Mapping[str, Mapping[str, Any]]) -> None:
         self._declarations = declarations
         self._numbers = {name: number for number, name in enumerate(record.tables)}
         self._seed = int(record.settings.get("job.seed", 1))

@@ -12,8 +12,8 @@ import numpy as np
 import torch
 
 from ..._core import Error
-from ..._runs import load
 from ..._saved import model_writer
+from ..._saved.run_folder import find_run
 from .. import _replica as replica
 from .._embeddings.modules import connect, declarations_in, embeddings_in
 from .._embeddings.saved_rows import SavedRows
@@ -40,7 +40,7 @@ def load_model(model: torch.nn.Module, run: str | os.PathLike) -> None:
             raise Error(f"the embedding `{module.name}` is being trained, and load_model() would "
                         "disconnect it from its table; load into a new instance of the model, or "
                         "start from a saved model with join(resume=...)")
-    record = load(run)
+    record = find_run(run)
     rows = SavedRows(record, declarations_in(model))
     values = np.empty(0, np.float32)
     if replica.NAME in record.tables:
