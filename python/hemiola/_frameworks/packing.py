@@ -8,8 +8,8 @@ from typing import Any
 
 import torch
 
+from .._runtime.encoding import decode, encode
 from ..torch import _safetensors
-from ..torch._structure import decode, encode
 
 
 def pack(value: Any) -> bytes:

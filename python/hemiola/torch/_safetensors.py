@@ -11,6 +11,7 @@ import numpy as np
 import torch
 
 from .._core import Error, hash_bytes
+from .._runtime.encoding import bytes_of
 
 _DTYPES = {code: getattr(torch, name) for code, name in {
     "F64": "float64", "F32": "float32", "F16": "float16", "BF16": "bfloat16", "C64": "complex64",
@@ -19,13 +20,6 @@ _DTYPES = {code: getattr(torch, name) for code, name in {
     "U64": "uint64", "U32": "uint32", "U16": "uint16", "U8": "uint8"}.items()
     if hasattr(torch, name)}
 _CODES = {dtype: code for code, dtype in _DTYPES.items()}
-
-
-def bytes_of(tensor: torch.Tensor) -> np.ndarray:
-    """Returns the tensor's bytes: a view if it is contiguous and on the CPU, or else a copy."""
-    flat = tensor.detach().to_dense().cpu().contiguous()
-    # A contiguous tensor may have any stride in a dimension of size 1, which view() would refuse.
-    return flat.as_strided([flat.numel()], [1]).view(torch.uint8).numpy()
 
 
 def hash_tensor(tensor: torch.Tensor) -> int:

@@ -13,11 +13,11 @@ import numpy as np
 import torch
 
 from .._core import hash_bytes
+from .._runtime.encoding import decode, encode
 from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, OutsideBuffers
 from ._optimizers import Optimizers, laid_out_as
 from ._parameters import Parameters
-from ._structure import decode, encode
 
 _SMALL_STATE_BYTES = 64 * 1024
 

@@ -9,12 +9,12 @@ from typing import Any
 
 import torch
 
+from ..._runtime.encoding import decode, encode
 from .. import _safetensors
 from .._embeddings.modules import embeddings_in
 from .._optimizers import Optimizers, require_equal
 from .._parameters import FrozenParameters
 from .._state import modules_with_extra_state
-from .._structure import decode, encode
 
 
 class NodeState:
