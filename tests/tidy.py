@@ -32,12 +32,12 @@ ENGINE_LAYERS = {
     "steps": ["core", "kernels"],
     "transfer": ["core", "io"],
     "record": ["core", "io"],
-    "report": ["core", "io", "cluster", "average"],
-    "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "report"],
+    "events": ["core", "io", "cluster", "average"],
+    "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "events"],
     "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
     "launch": ["core", "io", "net", "cluster", "storage", "config"],
     "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
-                "steps", "record", "report", "storage", "config", "launch"],
+                "steps", "record", "events", "storage", "config", "launch"],
     "api": ["core", "storage"],
 }
 # Applications may also include every public header, and no other header of the engine.
@@ -52,7 +52,7 @@ APPLICATION_LAYERS = {
 # Where `#include "..."` looks.
 INCLUDE_ROOTS = ("include/", "", "apps/")
 # The only files of the runtime that may know whether they run on sockets or in the simulator.
-DRIVERS = re.compile(r"hemiola/runtime/(real_node|simulate\w*|worker_slot)\.\w+")
+DRIVERS = re.compile(r"hemiola/runtime/(\w+/)?(real_node|simulate\w*|worker_slot)\.\w+")
 
 # Folders whose code must not use clocks, threads, sockets, files or its own source of randomness.
 PURE = {"core", "cluster", "table", "average", "steps", "models"}
@@ -64,14 +64,14 @@ IMPURE_HEADERS = re.compile(
 # Each entry has a description, patterns for the call and the files that may make it, and advice.
 BANNED_CALLS = [
     ("a clock call", r"\b\w+_clock::now|\bclock_gettime\b|\bgettimeofday\b|\bstd::time\(",
-     r"hemiola/(net/|launch/|report/(event_stream|terminal_listener)|runtime/emergency_checkpoint)"
+     r"hemiola/(net/|launch/|events/(event_stream|terminal_listener)|runtime/files/emergency_)"
      r"|apps/(cli/training_commands|trainer/trainer)\.cc",
      "take `now` as an argument or ask the WorkerPort"),
     ("a random device or a standard library generator",
      r"\bstd::(random_device|mt19937\w*)|\bs?rand\(",
      r"hemiola/net/", "take a seed and use core/random.h"),
     ("a thread", r"\bstd::j?thread\b(?!::)|\bstd::async\b|\bpthread_create\b",
-     r"hemiola/(net/|runtime/(real_node|preparation)\.|storage/background\.|report/terminal_)"
+     r"hemiola/(net/|runtime/node/(real_node|preparation)\.|storage/background\.|events/terminal_)"
      r"|apps/data/files/thread_runner\.",
      "only net/ starts threads; post it to a Node"),
     ("a socket", r"(?<!\w)::socket\(|\bepoll_create1?\(",
@@ -137,8 +137,8 @@ EXCEPTIONS = {
     "hemiola/record/node_recorder.cc": "tested in a job: tests/runs/record_survival_test.cc",
     "hemiola/record/node_totals.cc": "a part of the diagnosis: diagnosis_test.cc",
     "hemiola/record/state_machine.cc": "tested in a job: tests/runs/record_survival_test.cc",
-    "hemiola/report/event_stream.cc": "its header is events.h",
-    "hemiola/report/terminal_listener.cc": "its header is events.h: event_stream_test.cc",
+    "hemiola/events/event_stream.cc": "its header is events.h",
+    "hemiola/events/terminal_listener.cc": "its header is events.h: event_stream_test.cc",
     "hemiola/runtime/simulate.cc": "its header is run.h",
     "hemiola/sim/worker.cc": "runs only inside a World: world_test.cc",
     "hemiola/steps/chunked_sum.cc": "tested in a job: tests/steps",
@@ -424,8 +424,8 @@ def has_companion_file(stem, ending, files):
     folder, _, name = stem.rpartition("/")
     words = name.split("_")
     prefixes = ["_".join(words[:n]) for n in range(len(words), 0, -1)]
-    if folder == "hemiola/runtime" and ending == "_test.cc":
-        prefixes.append("run")  # its parts are tested through the public API
+    if folder.startswith("hemiola/runtime") and ending == "_test.cc":
+        return "hemiola/runtime/run_test.cc" in files  # its parts are tested through the public API
     if folder.count("/") > 1 or folder.endswith("/codec"):
         prefixes.append(folder.rpartition("/")[2])  # kge.h counts for models/kge/batch.cc
     places = [folder, f"include/{folder}", "include/hemiola"]

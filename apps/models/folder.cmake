@@ -1,3 +1,3 @@
-hemiola_folder(models storage report data core kernels)
+hemiola_folder(models storage events data core kernels)
 hemiola_simd(models)
 hemiola_join(hemiola_models BY_SUBFOLDER)

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "bench/support/report.h"
+#include "hemiola/events/json_text.h"
 #include "hemiola/launch.h"
-#include "hemiola/report/json_text.h"
 #include "hemiola/run.h"
 
 namespace hemiola::bench {

@@ -1,2 +1,2 @@
-hemiola_folder(config storage report table average cluster net codec core)
+hemiola_folder(config storage events table average cluster net codec core)
 hemiola_rarely_runs(config)

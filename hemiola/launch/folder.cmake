@@ -1,2 +1,2 @@
-hemiola_folder(launch config storage report net cluster io core)
+hemiola_folder(launch config storage events net cluster io core)
 hemiola_rarely_runs(launch)

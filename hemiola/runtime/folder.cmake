@@ -1,6 +1,6 @@
-hemiola_folder(runtime launch config storage report record transfer net sim cluster table average
+hemiola_folder(runtime launch config storage events record transfer net sim cluster table average
                steps core)
 
 # Its loops go over the keys and rows of every pull and push.
-set_source_files_properties(hemiola/runtime/row_copies.cc
+set_source_files_properties(hemiola/runtime/rows/row_copies.cc
   PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -O3)

@@ -4,7 +4,7 @@
 #include "hemiola/launch/external.h"
 #include "hemiola/launch/supervisor.h"
 #include "hemiola/launch/user_command.h"
-#include "hemiola/runtime/run_choice.h"
+#include "hemiola/runtime/node/run_choice.h"
 
 namespace hemiola {
 namespace {

@@ -6,8 +6,8 @@
 #include <array>
 #include <utility>
 
-#include "hemiola/runtime/real_node.h"
-#include "hemiola/runtime/run_report.h"
+#include "hemiola/runtime/files/run_report.h"
+#include "hemiola/runtime/node/real_node.h"
 #include "hemiola/runtime/worker.h"
 
 namespace hemiola {

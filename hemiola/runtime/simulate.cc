@@ -13,9 +13,9 @@
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/run.h"
-#include "hemiola/runtime/memory_limit.h"
-#include "hemiola/runtime/run_choice.h"
-#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/runtime/node/memory_limit.h"
+#include "hemiola/runtime/node/run_choice.h"
+#include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/sim/world.h"
 
 namespace hemiola::runtime {

@@ -9,7 +9,7 @@
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
-#include "hemiola/runtime/run_report.h"
+#include "hemiola/runtime/files/run_report.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -42,9 +42,9 @@
 #include <vector>
 
 #include "hemiola/exact_steps.h"
-#include "hemiola/runtime/local_steps.h"
-#include "hemiola/runtime/restartable_loops.h"
-#include "hemiola/runtime/state_note.h"
+#include "hemiola/runtime/loops/restartable_loops.h"
+#include "hemiola/runtime/steps/local_steps.h"
+#include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/steps/calls.h"
 #include "hemiola/steps/node_steps.h"
 

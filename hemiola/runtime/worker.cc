@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/runtime/run_report.h"
+#include "hemiola/runtime/files/run_report.h"
 
 namespace hemiola::runtime {
 

@@ -16,9 +16,9 @@
 #include <optional>
 
 #include "hemiola/run.h"
-#include "hemiola/runtime/block_loops.h"
-#include "hemiola/runtime/node_setup.h"
-#include "hemiola/runtime/restartable_loops.h"
+#include "hemiola/runtime/loops/block_loops.h"
+#include "hemiola/runtime/loops/restartable_loops.h"
+#include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/step_loops.h"
 
 namespace hemiola::runtime {

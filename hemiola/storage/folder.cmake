@@ -1,1 +1,1 @@
-hemiola_folder(storage report cluster table average io core kernels)
+hemiola_folder(storage events cluster table average io core kernels)

@@ -10,7 +10,7 @@
 #include <cmath>
 #include <cstring>
 
-#include "hemiola/report/summary.h"
+#include "hemiola/events/summary.h"
 #include "hemiola/runtime/programs_for_test.h"
 
 namespace hemiola::runtime {

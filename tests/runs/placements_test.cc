@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "hemiola/core/random.h"
-#include "hemiola/report/summary.h"
+#include "hemiola/events/summary.h"
 #include "hemiola/run.h"
 #include "tests/runs/table_conditions.h"
 #include "tests/support/seeds.h"

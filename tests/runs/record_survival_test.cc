@@ -7,8 +7,8 @@
 
 #include <list>
 
+#include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/runtime/programs_for_test.h"
-#include "hemiola/runtime/simulated_node.h"
 #include "hemiola/sim/world.h"
 #include "tests/support/seeds.h"
 

@@ -5,8 +5,8 @@
 #include <list>
 
 #include "hemiola/core/random.h"
-#include "hemiola/runtime/run_choice.h"
-#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/runtime/node/run_choice.h"
+#include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/sim/world.h"
 
 namespace hemiola::test {

@@ -12,7 +12,7 @@
 #include <set>
 
 #include "hemiola/core/random.h"
-#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/sim/world.h"
 #include "tests/steps/training.h"
 #include "tests/support/seeds.h"

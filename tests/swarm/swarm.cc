@@ -7,7 +7,7 @@
 
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/random.h"
-#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/sim/world.h"
 #include "tests/swarm/swarm_copying.h"
 #include "tests/swarm/swarm_count.h"

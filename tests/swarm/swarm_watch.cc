@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-#include "hemiola/report/summary.h"
+#include "hemiola/events/summary.h"
 
 namespace hemiola::swarm {
 namespace {

@@ -1,0 +1,394 @@
+#include "hemiola/runtime/node/node.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/core/random.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/runtime/node/run_choice.h"
+#include "hemiola/storage/checkpoint_rows.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// The manifest has all settings except those of [cluster], which only say where the model was
+// trained.
+Manifest manifest_of(const EngineConfig& config, const Description& description) {
+  Manifest manifest;
+  manifest.job = config.name;
+  manifest.model = description.kind;
+  for (const auto& [key, value] : config.values) {
+    if (!key.starts_with("cluster.")) manifest.settings[key] = value;
+  }
+  for (const auto& [key, value] : description.settings) manifest.settings[key] = value;
+  manifest.facts = description.facts;
+  return manifest;
+}
+
+uint32_t planned_workers_of(const EngineConfig& config, const Flags& flags) {
+  return flags.resume ? flags.resume.planned_workers
+                      : config.cluster.nodes * config.cluster.workers;
+}
+
+Checkpoints::Log log_to(EventStream& events) {
+  return [&events](Level level, const std::string& line) { events.log(level, line); };
+}
+
+// The line of `text` in which it first differs from `other`.
+std::string first_different_line(const std::string& text, const std::string& other) {
+  const auto equal = static_cast<size_t>(std::ranges::mismatch(text, other).in1 - text.begin());
+  const size_t from = text.substr(0, equal).rfind('\n') + 1;
+  return from < text.size() ? text.substr(from, text.find('\n', from) - from) : "nothing further";
+}
+
+}  // namespace
+
+Error error_of_outcome(const JobOver& over) {
+  if (job_finished(over)) return Error("the job has finished", ErrorCode::job_over);
+  ErrorCode code = code_of(over);
+  if (exit_code(code) != exit_status(over)) {
+    code = exit_status(over) == kRetryStatus ? ErrorCode::unavailable : ErrorCode::job_failed;
+  }
+  return Error(code == ErrorCode::interrupted ? "the job was stopped on request" : over.reason,
+               code);
+}
+
+Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
+    : setup_(setup), config_(setup.engine()), self_(self), driver_(std::move(driver)) {
+  const WorkerHost host{[this] { worker_is_ready(nullptr); },
+                        [this](const std::exception& error) { worker_is_ready(&error); },
+                        [this] { driver_.leave(); }};
+  if (driver_.recording) {
+    record::NodeRecorder::Options options = *driver_.recording;
+    options.process.node = self.value;
+    options.process.workers = config_.cluster.workers;
+    recorder_.emplace(std::move(options));
+  }
+  const Faults& faults = setup.flags.faults;
+  const double slowdown = faults.slow_node == self.value ? faults.slowdown : 1;
+  for (uint32_t w = 0; w < config_.cluster.workers; ++w) {
+    workers_.push_back(std::make_unique<Worker>(setup, self.value * config_.cluster.workers + w,
+                                                host, MeteredWorker(recorder(), w, slowdown)));
+  }
+}
+
+void Node::record_with(NodeCore& core, record::RecordSabotage sabotage) {
+  if (!recorder_) return;
+  record::RecordStateMachine::Options options{.self = self_, .sabotage = sabotage};
+  if (driver_.simulated) {
+    options.shortest_period = milliseconds(2);
+  } else {
+    options.on_period = [this] {
+      if (RecordFiles* files = leaders_record_files_) files->write_soon();
+    };
+  }
+  core.add(StateMachineId::record,
+           std::make_unique<record::RecordStateMachine>(std::move(options), *recorder_));
+  core.observe(recorder_->tracer());
+}
+
+void Node::worker_is_ready(const std::exception* failure) {
+  if (!failure && ++workers_ready_ < workers_.size()) return;
+  if (!has_reported_ready_.exchange(true)) driver_.ready(failure);
+}
+
+void Node::require_equal_declarations() const {
+  std::set<const float*> replicas;
+  for (const auto& worker : workers_) {
+    const std::string &first = declared().text(), &own = worker->declared.text();
+    if (first != own) {
+      throw Error(
+          fmt::format("one worker declares {}, another {}; all workers must make the same "
+                      "declarations, with equal initial values",
+                      first_different_line(first, own), first_different_line(own, first)));
+    }
+    worker->declared.claim_replica_memory(replicas);
+  }
+}
+
+void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment) {
+  require_equal_declarations();
+  attachment_ = std::move(attachment);
+  watch_memory();
+  if (recorder_) {
+    std::vector<std::string> names;
+    for (const DeclaredTable& table : declared().tables()) names.push_back(table.spec.name);
+    recorder_->set_table_names(std::move(names));
+  }
+  std::vector<const Declarations*> worker_declarations;
+  for (const auto& worker : workers_) worker_declarations.push_back(&worker->declared);
+  state_.emplace(config_, worker_declarations, self_, attachment_.large_bytes, attachment_.steps);
+  // With an external membership store the job may already have begun. This node then learns which
+  // run it belongs to only when it joins.
+  const bool knows_run = driver_.simulated || !config_.has_external_store();
+  if (knows_run) enter_folder();
+  open_run(attachment_.joins_later);
+  if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
+  cluster.link_to(link_for_cluster());
+  cluster.set_needs_every_update(declared().has_stamps());
+  core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
+  if (self_.value != 0 || attachment_.joins_later) return;
+  if (const std::string& text = declared().description().text; !text.empty()) {
+    setup_.events->text(text);
+  }
+  // The launcher of a user's program cannot know this, because it depends on the declarations.
+  if (resumed_ && !setup_.config.frontend && !resumed_->plan.text.empty()) {
+    setup_.events->text(resumed_->plan.text + "\n");
+  }
+  if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
+  // Create the report now, so that an unwritable folder is noticed before training.
+  if (knows_run) report();
+}
+
+NodeLink Node::link_for_cluster() {
+  const auto sample_workers = [this] {
+    std::vector<WorkerSample> samples;
+    for (const auto& worker : workers_) samples.push_back(worker->meter.sample());
+    return samples;
+  };
+  return {.lacks_model = [this] { return state_->lacks_model(); },
+          .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
+          .workers = sample_workers,
+          .on_end = [this](auto& over, auto& log) { prepare_saving_alone(over, log); }};
+}
+
+void Node::prepare_saving_alone(const JobOver& over, const ProgressLog& log) {
+  // After other endings the job continues, has saved, or has a state that is not worth saving.
+  const ErrorCode code = code_of(over);
+  const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
+                              (code == ErrorCode::job_failed && !over.node_only_failure);
+  if (!has_lost_nodes || !checkpoints_ || !declared().exact_steps()) return;
+  Worker& worker = *workers_[0];
+  worker.steps->save_alone = [this, &worker, log] {
+    write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, log, worker.position,
+                           worker.files.program_state, *setup_.events);
+  };
+}
+
+// Refuses tables that cannot fit, before they are allocated.
+void Node::watch_memory() {
+  if (!declared().trains_tables()) return;
+  const bool shares_machine = !attachment_.sending_store;
+  memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
+                  driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
+  if (attachment_.joins_later) return;
+  require_room_for_tables(config_, declared().specs(), declared().replication_factor(), nullptr,
+                          memory_->limit());
+}
+
+void Node::enter_folder() {
+  Flags& flags = attachment_.flags;
+  if (flags.run_id.empty() || driver_.simulated) return;
+  folder_.emplace(RunFolder::join(flags.run_folder, flags.run_id));
+  if (folder_->path() != flags.run_folder && attachment_.sees_run_folder) {
+    setup_.events->log(
+        Level::warning,
+        fmt::format("another run on this machine is using {}, so this node writes to {}",
+                    flags.run_folder, folder_->path()));
+  }
+  flags.run_folder = folder_->path();
+  link_checkpoints(config_, flags);
+  if (const auto& store = attachment_.sending_store) {
+    store->set_folders(flags.run_folder, checkpoint_folder(config_, flags));
+  }
+}
+
+void Node::open_run(bool joins_later) {
+  const Flags& flags = attachment_.flags;
+  const bool resumes = flags.resume && sees_checkpoint(flags.resume);
+  // A node that joins later gets its state from the others, so it can do without the checkpoint.
+  if (flags.resume && !resumes && !joins_later) {
+    throw Error(
+        fmt::format("the run resumes from {}, but this machine has another checkpoint or "
+                    "none in that place; use a folder that all nodes share, or copy it here",
+                    flags.resume.path));
+  }
+  resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
+  if (resumed_ && memory_ && !joins_later) {
+    require_room_for_tables(config_, declared().specs(), declared().replication_factor(),
+                            &resumed_->checkpoint.manifest(), memory_->limit());
+  }
+  checkpoints_.reset();
+  const bool allowed = !driver_.simulated || setup_.config.simulation.checkpoints;
+  if (config_.checkpoint.every.never() || !setup_.config.writes_files || !allowed) return;
+
+  CheckpointOptions options = config_.checkpoint;
+  // Limit the buffers, so that a node that is short of memory can still write its last checkpoint.
+  if (memory_) {
+    const uint64_t affordable = std::max<uint64_t>(memory_->limit() / 16 / options.buffer_bytes, 2);
+    options.buffers = static_cast<uint32_t>(std::min<uint64_t>(options.buffers, affordable));
+  }
+  options.folder = checkpoint_folder(config_, flags);
+  options.simulated = driver_.simulated;
+  options.resumed = flags.resume.number;
+  options.newest_at_resume = flags.resume.last;
+  JobData data = declared().job_data();
+  Manifest manifest = manifest_of(config_, declared().description());
+  manifest.averages = declared().averages_tables();
+  manifest.scheme = scheme_text(config_, declared());
+  manifest.seed = config_.seed;
+  manifest.planned_workers = planned_workers_of(config_, flags);
+  manifest.data = data.examples;
+  manifest.tables = stored_tables(data);
+  const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
+  const auto& store = attachment_.sending_store;
+  const auto announce = [this](const std::string& folder) {
+    if (attachment_.after_checkpoint) attachment_.after_checkpoint(folder);
+    if (recorder_) recorder_->observe(CheckpointSaved{folder});
+    setup_.events->emit(CheckpointSaved{folder});
+  };
+  checkpoints_ = std::make_unique<Checkpoints>(std::move(options), std::move(manifest),
+                                               std::move(data), elapsed, log_to(*setup_.events),
+                                               store ? *store : disk(), announce);
+}
+
+void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
+  if (!std::exchange(has_had_membership_, true)) {
+    joined_running_job_ = membership.begun;
+    if (!driver_.simulated &&
+        (join_run(config_, membership.run, attachment_.flags) || config_.has_external_store())) {
+      enter_folder();
+      open_run(membership.begun);
+    }
+    if (attachment_.after_joining_run) attachment_.after_joining_run();
+    if (resumed_) cluster.resume_from(resumed_->log());
+  }
+  if (const auto& store = attachment_.sending_store) store->set_leader(membership.participant(0));
+  if (membership.begun && checkpoints_) checkpoints_->on_membership_change();
+  emergency_checkpoints_.release_tables();
+  saver_.reset();
+  NodeState::Storage storage{resumed_.get()};
+  if (setup_.config.writes_files && (checkpoints_ || !driver_.simulated)) {
+    storage.lost_rows = [this] {
+      const Flags& flags = attachment_.flags;
+      // A node that does not see the checkpoints should let the job restart from the newest one.
+      // But if it would reset the rows instead, even an old checkpoint is better.
+      const auto& store = attachment_.sending_store;
+      const bool accepts_outdated =
+          !store || !store->is_remote() || config_.cluster.allow_row_reset;
+      return std::make_unique<CheckpointRows>(
+          checkpoint_folder(config_, flags),
+          checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(),
+          resumed_ ? flags.resume.path : "", declared().job_data(), log_to(*setup_.events),
+          accepts_outdated);
+    };
+  }
+  cluster.defer_departures(false);
+  state_->renew(core, membership, storage,
+                {[&cluster] { return cluster.is_shutting_down(); },
+                 [&cluster](bool defers) { cluster.defer_departures(defers); }});
+  cluster.record_conclusion(state_->concluded());
+  if (NodeGeneration* generation = state_->generation())
+    configure_generation(*generation, membership);
+}
+
+void Node::configure_generation(NodeGeneration& generation, const Membership& membership) {
+  const Flags& flags = attachment_.flags;
+  const Faults& faults = flags.faults;
+  generation.number = membership.generation.value;
+  generation.folder = flags.run_folder;
+  generation.planned_workers = planned_workers_of(config_, flags);
+  generation.cost = {
+      .ns_per_example = driver_.simulated ? setup_.config.simulation.ns_per_example : 0,
+      .stall_chance =
+          faults.stalling_node.value_or(self_.value) == self_.value ? faults.stall_chance : 0,
+      .stall = seconds(faults.stall_seconds),
+      .seed = mix(config_.seed, 0x57a11),
+      .throws_at = faults.throwing_node == self_.value ? faults.throwing_step : 0};
+  generation.counters = driver_.counters;
+  generation.is_recorded = recorder_.has_value();
+  generation.memory = memory_ ? &*memory_ : nullptr;
+  generation.checkpoints = checkpoints_.get();
+  generation.archive = checkpoints_ ? &archive_ : nullptr;
+  if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
+  generation.has_initial_values = !membership.begun && !resumed_;
+  generation.joined_running_job = joined_running_job_;
+  generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
+  if (setup_.config.saves_model && setup_.config.writes_files && declared().has_model()) {
+    const Description& description = declared().description();
+    const auto& store = attachment_.sending_store;
+    saver_ = std::make_unique<ModelSaver>(
+        flags.run_folder + "/model", manifest_of(config_, description), declared().job_data(),
+        generation.tables, description.known, store ? *store : disk());
+    generation.saver = saver_.get();
+  }
+  const bool leads = generation.tables.place().self == NodeId{0};
+  if (leads && generation.concluded == Concluded::not_yet) generation.report = &report();
+  if (leads && record_files_) record_files_->set_generation(membership.generation);
+  leaders_record_files_ = leads ? record_files_.get() : nullptr;
+}
+
+RunReport& Node::report() {
+  if (report_) return *report_;
+  const auto before_summary = [this](Summary& summary) {
+    if (attachment_.before_summary) attachment_.before_summary();
+    if (checkpoints_) summary.checkpoints = checkpoints_->totals();
+  };
+  const bool continues = attachment_.flags.resume || has_had_membership_;
+  report_ = std::make_unique<RunReport>(setup_, attachment_.flags, declared(), driver_.simulated,
+                                        continues, before_summary);
+  if (!recorder_ || !setup_.config.writes_files) return *report_;
+  record_files_ = std::make_unique<RecordFiles>(setup_, attachment_.flags, declared(), *recorder_,
+                                                driver_.simulated ? 0 : driver_.unix_time());
+  report_->record_in(*recorder_, *record_files_);
+  // Progress is reported by the wall clock, on which a simulation must not depend.
+  if (!driver_.simulated) setup_.events->follow_progress();
+  return *report_;
+}
+
+void Node::serve(WorkerPort& port) {
+  NodeGeneration& generation = *state_->generation();
+  const uint32_t local = port.worker().value - generation.tables.place().first_worker().value;
+  workers_[local]->serve(port, generation);
+}
+
+void Node::write_emergency_checkpoint(BlockedJob blocked) {
+  if (!checkpoints_ || !state_->generation()) return;
+  // A model in the program's memory can be saved only by that program, when the job ends.
+  if (declared().exact_steps() || declared().borrows_replicas()) return;
+  // The workers are in the middle of their blocks. A resumed run would repeat these blocks, and
+  // could not tell which of their pushes an exact table already has.
+  if (declared().has_stamps()) return;
+  emergency_checkpoints_.write(std::move(blocked), *state_->generation(), declared(),
+                               *setup_.events);
+}
+
+JobOver Node::outcome(JobOver over) const {
+  const Concluded concluded = state_ ? state_->concluded() : Concluded::not_yet;
+  if (concluded == Concluded::not_yet) return over;
+  return {.ok = true,
+          .reason = std::move(over.reason),
+          .early = concluded == Concluded::early,
+          .left = over.left || over.fenced || over.node_only_failure};
+}
+
+void Node::conclude(const JobOver& over) {
+  if (checkpoints_) checkpoints_->finish(over.ok);
+  if (over.left || over.fenced || !report_ || state_->concluded() != Concluded::not_yet) return;
+  if (RecordFiles* files = leaders_record_files_; files && !over.ok) {
+    recorder_->measure(recorder_->now(), true);
+    if (over.node_only_failure) {
+      files->write_leaders_failure(over.reason);
+    } else {
+      files->write_failure(over.reason);
+    }
+  }
+  if (over.node_only_failure || !report_->has_result()) return;
+  try {
+    report_->publish();
+    report_->announce_result();
+  } catch (const Error&) {
+    if (over.ok) throw;  // a job that has already failed keeps its original error
+  }
+}
+
+void Node::close(const JobOver& over) {
+  if (record_files_) record_files_->close();
+  const Error error = error_of_outcome(over);
+  for (const auto& worker : workers_) worker->slot.close(error);
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,101 @@
+#include "hemiola/runtime/node/node_setup.h"
+
+#include <errno.h>
+#include <fmt/core.h>
+
+namespace hemiola::runtime {
+namespace {
+
+void require_nodes_of_faults(const NodeSetup& setup) {
+  const uint32_t nodes = setup.engine().max_nodes();
+  const auto require = [&](uint32_t node, const char* flag, const char* field) {
+    if (node < nodes) return;
+    throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
+                            setup.fault_name(flag, field), node, nodes - 1));
+  };
+  const Faults& faults = setup.config.faults;
+  if (faults.throwing_step > 0) require(faults.throwing_node, "--throw", "faults.throwing_node");
+  if (faults.stalling_node) require(*faults.stalling_node, "--stall-node", "faults.stalling_node");
+  if (faults.slowdown > 1) require(faults.slow_node, "--slow-node", "faults.slow_node");
+  if (faults.kill_after > 0) require(faults.killed_node, "--kill", "faults.killed_node");
+}
+
+}  // namespace
+
+EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
+  if (config.frontend) return config.frontend->settings;
+  std::vector<NamedSetting> written;
+  const auto write = [&](std::string key, std::string text) {
+    written.push_back({std::move(key), std::move(text), "the configuration"});
+  };
+  // Defaults are left out, because a supervisor passes these settings on as if the user had written
+  // them.
+  const Config defaults;
+  write("job.name", config.name.empty() ? program_invocation_short_name : config.name);
+  if (config.nodes != defaults.nodes) write("cluster.nodes", std::to_string(config.nodes));
+  if (config.workers != defaults.workers) write("cluster.workers", std::to_string(config.workers));
+  if (config.seed != defaults.seed) write("job.seed", std::to_string(config.seed));
+  if (!config.scheme.empty()) write("sync.scheme", config.scheme);
+  for (const std::string& setting : config.settings) {
+    const size_t equals = setting.find('=');
+    if (equals == std::string::npos) {
+      throw Error(fmt::format("`{}` is not a setting; write key=value", setting));
+    }
+    write(setting.substr(0, equals), setting.substr(equals + 1));
+  }
+  written.insert(written.end(), from_launcher.begin(), from_launcher.end());
+  return EngineSettings::parse(written);
+}
+
+Flags flags_of(const Config& config) {
+  const Output& output = config.output;
+  return {.run_folder = config.folder,
+          .folder_is_explicit = !config.folder.empty(),
+          .json = output.json,
+          .quiet = output.quiet,
+          .verbose = output.verbose,
+          .terminal = output.terminal,
+          .colour = output.colour,
+          .events_file = output.events_file,
+          .faults = config.faults};
+}
+
+NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
+  NodeSetup setup{config, settings_of(config, from_launcher), flags_of(config),
+                  std::make_shared<EventStream>(config.output, config.listener)};
+  require_nodes_of_faults(setup);
+  return setup;
+}
+
+void revise_settings(NodeSetup& setup, const EngineSettings& revised) {
+  EngineConfig& config = setup.settings.config();
+  config.sync = revised.config().sync;
+  config.values = revised.values();
+}
+
+uint32_t state_machines_of(const EngineConfig& config) { return config.sync.averages() ? 2 : 1; }
+
+std::string shared_settings_text(const EngineConfig& config) {
+  std::string text;
+  for (const auto& [key, value] : config.values) {
+    const bool may_differ = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
+                            key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
+                            key == "cluster.memory_mb" || key == "cluster.membership_dir" ||
+                            key.starts_with("cluster.etcd_");
+    if (!may_differ) text += key + " = " + value + "\n";
+  }
+  return text;
+}
+
+ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t instance) {
+  ClusterOptions options = config.cluster;
+  options.self = self;
+  options.instance = instance;
+  options.survives_failures = config.survives();
+  if (options.survives_failures) options.on_silence = OnSilence::remove;
+  options.max_nodes = config.max_nodes();
+  options.state_machines = state_machines_of(config);
+  return options;
+}
+
+}  // namespace hemiola::runtime

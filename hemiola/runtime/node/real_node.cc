@@ -1,0 +1,504 @@
+#include "hemiola/runtime/node/real_node.h"
+
+#include <fmt/core.h>
+#include <sys/eventfd.h>
+
+#include <utility>
+#include <vector>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/launch.h"
+#include "hemiola/launch/external.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/launch/supervisor_link.h"
+#include "hemiola/net/forks.h"
+#include "hemiola/net/leave_requests.h"
+#include "hemiola/net/membership/external_store.h"
+#include "hemiola/net/membership/membership_store.h"
+#include "hemiola/net/node.h"
+#include "hemiola/runtime/node/memory_limit.h"
+#include "hemiola/runtime/node/preparation.h"
+#include "hemiola/runtime/node/run_choice.h"
+#include "hemiola/runtime/node/watched_cluster.h"
+#include "hemiola/transfer/node_file_exchange.h"
+#include "hemiola/transfer/state_machine.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// Without this check the shortage would show much later, as a peer that never arrives or as a model
+// that cannot be saved.
+void require_file_descriptors(const EngineConfig& config) {
+  // These are needed for the event loop, the membership store, and the data and result files.
+  constexpr size_t kNonLinkDescriptors = 16;
+  const size_t needed = kNonLinkDescriptors + config.cluster.nodes - 1;
+  std::vector<net::Fd> opened;
+  while (opened.size() < needed) {
+    net::Fd next(::eventfd(0, EFD_CLOEXEC));
+    if (!next) break;
+    opened.push_back(std::move(next));
+  }
+  if (opened.size() == needed) return;
+  throw Error(
+      fmt::format("a node of this job must open about {} sockets and files, which exceeds "
+                  "the limit; raise `ulimit -n`",
+                  needed));
+}
+
+// Connects to the service that stores the membership. Returns nullptr if the leader stores it.
+std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
+                                                           const NodePlace& place) {
+  if (!place.store_socket.empty()) return net::membership_service_at(place.store_socket);
+  if (!config.has_external_store()) return nullptr;
+  const net::ExternalStorePlace external = external_store_place(config, place);
+  auto store = net::external_membership_store(external);
+  // A running job continues without its store, so a node that joins later may wait for it.
+  if (place.joins_later) return store;
+  if (const auto error = net::wait_for_store(external, config.cluster.join_timeout.seconds())) {
+    throw Error(*error, ErrorCode::unavailable);
+  }
+  return store;
+}
+
+// The address under which the other nodes reach this one.
+std::string public_address(const NodePlace& place, const net::Listener& listener) {
+  if (place.listen.empty()) return "none";
+  if (place.host.empty()) return listener.address();
+  net::Address address = net::Address::parse(listener.address());
+  address.host = place.host;
+  return address.text();
+}
+
+// About how many floats a new node receives. The size of sparse tables is not known yet.
+uint64_t state_values_of(const Declarations& declared, uint32_t nodes) {
+  uint64_t values = 0;
+  for (const TableSpec& table : declared.specs()) {
+    values += uint64_t{table.rows} * table.row_length * declared.replication_factor() / nodes;
+  }
+  if (const auto& steps = declared.exact_steps()) {
+    for (const SummedTensor& tensor : steps->tensors) values += 3 * tensor.size;  // with Adam
+  }
+  return std::max<uint64_t>(values, declared.averaged_values());
+}
+
+}  // namespace
+
+RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
+  supervisor_ = SupervisorLink::of_this_process();
+  try {
+    supervisor_ ? read_startup_message(config) : find_place(config);
+    node_.emplace(setup_, place_.self, driver_for_node());
+    for (size_t w = 0; supervisor_ && w < node_->workers().size(); ++w) {
+      node_->workers()[w]->meter.work = WorkReporter(w, [this] { supervisor_->report_advance(); });
+    }
+    install_signal_handlers();
+    connect();
+    if (!is_alone()) start_loop();
+  } catch (const std::exception& error) {
+    if (supervisor_) supervisor_->report(error);
+    wait_until_over();
+    throw;
+  }
+}
+
+RealNode::~RealNode() {
+  if (loop_.joinable()) driver_->stop("the program has ended");
+  wait_until_over();
+  membership_store_.reset();  // it uses the driver
+}
+
+Node::Driver RealNode::driver_for_node() {
+  const auto counters = [this] {
+    const net::NodeStats& stats = driver_->stats();
+    return NodeCounters{stats.bytes_sent, stats.messages_sent, process_cpu_seconds() - cpu_before_};
+  };
+  const record::NodeRecorder::Options recording{
+      .process = {.host = host_name(),
+                  .cores = usable_cores(),
+                  .uses_network = !is_alone() && !place_.listen.starts_with("unix:")},
+      .now = [this] { return driver_->now(); },
+      .resources =
+          [] {
+            return record::ProcessResources{process_cpu_seconds(), resident_bytes()};
+          }};
+  return {.ready = [this](const std::exception* error) { on_ready(error); },
+          .leave = [this] { driver_->post_event(LeaveAsked{}); },
+          .counters = counters,
+          .recording = recording,
+          .unix_time = unix_time};
+}
+
+void RealNode::read_startup_message(const Config& config) {
+  const StartupMessage& startup = supervisor_->startup_message();
+  std::vector<NamedSetting> settings = startup.settings;
+  settings.push_back({"cluster.nodes", std::to_string(startup.nodes), "the launcher"});
+  Config merged = config;
+  Output& output = merged.output;
+  output.quiet = output.quiet || startup.flags.quiet;
+  output.verbose = output.verbose || startup.flags.verbose;
+  output.json = output.json || startup.flags.json;
+  // A user's program prints lines of its own, which would run into a line that is being redrawn.
+  output.terminal = startup.flags.terminal && (config.frontend || output.terminal);
+  output.colour = startup.flags.colour;
+  if (!startup.flags.events_file.empty()) output.events_file = startup.flags.events_file;
+  setup_ = setup_of(merged, settings);
+  setup_.flags = startup.flags;
+  place_ = startup.place;
+  if (place_.precedes_job && place_.self.value == 0 && setup_.flags.resume_is_unverified) {
+    verify_reported_checkpoint(setup_.flags.resume);
+  }
+  if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
+}
+
+void RealNode::find_place(const Config& config) {
+  // The launcher is examined first, because it provides the number of nodes, on which the valid
+  // combinations of settings depend.
+  std::optional<LaunchPlace> launched = config.frontend ? config.frontend->place : std::nullopt;
+  std::vector<NamedSetting> from_launcher;
+  if (!config.frontend) {
+    from_launcher = settings_from_environment(environment());
+    const EngineSettings written = settings_of(config, from_launcher);
+    const EngineConfig& engine = written.config();
+    LaunchHints hints{.rendezvous = engine.connections.rendezvous,
+                      .max_nodes = engine.cluster.max_nodes};
+    if (engine.cluster.nodes > 1) hints.size = engine.cluster.nodes;
+    launched = hemiola::find_place(environment(), hints);
+  }
+  if (launched) {
+    from_launcher.push_back({"cluster.nodes", std::to_string(launched->size), "the launcher"});
+  }
+  setup_ = setup_of(config, from_launcher);
+  const EngineConfig& engine = setup_.engine();
+  check_connection_options(engine, launched.has_value());
+  if (!launched && engine.max_nodes() > 1) {
+    throw Error(
+        fmt::format("this job has {0} nodes, but no launcher has started it; run `hemiola "
+                    "run -n {0} PROGRAM`, or call simulate()",
+                    engine.max_nodes()));
+  }
+  if (!launched || (launched->rank == 0 && !launched->later)) {
+    // With an external store the job may already be running. This node then joins it, and the run
+    // that it chooses here is ignored.
+    const bool may_be_running = launched && engine.has_external_store();
+    try {
+      if (auto folder = choose_run(setup_); folder && !may_be_running) {
+        chosen_folder_.emplace(std::move(*folder));
+        announce_folder(setup_);
+      } else if (folder && has_run(folder->path())) {
+        reserved_folder_.emplace(std::move(*folder));
+      }
+      fetch_checkpoint(setup_, true);
+    } catch (const Error& error) {
+      if (!may_be_running) throw;
+      setup_.flags.refusal = error.what();
+      setup_.flags.refusal_code = error.code();
+    }
+  } else if (!launched->later) {
+    fetch_checkpoint(setup_, false);
+  }
+  if (launched) place_ = external_place(*launched, engine, *setup_.events);
+}
+
+void RealNode::install_signal_handlers() {
+  if (!supervisor_ && !setup_.config.handles_signals) return;
+  // A frontend such as `hemiola train` keeps the stop signals blocked, so that a signal cannot
+  // change its exit code at the last moment.
+  const sigset_t signals = net::stop_signal_set();
+  if (setup_.config.frontend) ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  using StartedBy = net::LeaveRequests::StartedBy;
+  leave_requests_ =
+      supervisor_ ? std::make_unique<net::LeaveRequests>(StartedBy::launcher, supervisor_->fd())
+                  : std::make_unique<net::LeaveRequests>(StartedBy::user);
+}
+
+void RealNode::connect() {
+  const EngineConfig& config = setup_.engine();
+  if (!is_alone() && !setup_.config.frontend) net::close_sockets_in_forks();
+  net::Listener listener = is_alone() ? net::Listener::none() : net::Listener::open(place_.listen);
+  ClusterOptions cluster = cluster_options(config, place_.self, instance_of(place_));
+  cluster.address = public_address(place_, listener);
+  cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
+  cluster.job_summary = shared_settings_text(config);
+  const bool has_store = !place_.store_socket.empty() || config.has_external_store();
+  cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
+  cluster.replacement_time = kShortestReplacementTime;
+  cluster.loads_data_first = true;
+  cluster.run = encode_run_identity(setup_.flags);
+
+  auto core = std::make_unique<NodeCore>(place_.self);
+  core_ = core.get();
+  auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events, *node_->recorder());
+  cluster_ = watched.get();
+  cluster_->reports_stop_request = !supervisor_;
+  cluster_->on_blocked = [this](BlockedJob blocked) {
+    node_->write_emergency_checkpoint(std::move(blocked));
+  };
+  cluster_->before_exit = [this](const JobOver& over) {
+    if (supervisor_) supervisor_->report(over);
+  };
+  core->add(StateMachineId::cluster, std::move(watched));
+  core->add(StateMachineId::files,
+            std::make_unique<FileStateMachine>(place_.self, cluster.instance));
+  node_->record_with(*core);
+  core->await_prepared();
+
+  require_file_descriptors(config);
+  net::NodeOptions options{
+      .self = place_.self,
+      .nodes = config.max_nodes(),
+      .job = config.name,
+      .secret = place_.secret,
+      .tls = config.connections.tls,
+      .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
+  options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
+  membership_store_ = membership_store_for(config, place_);
+  if (membership_store_) {
+    options.propose = [this](Outbox::Proposal p) { membership_store_->propose(std::move(p)); };
+  }
+  driver_ = std::make_unique<net::Node>(
+      std::move(options), std::move(listener), std::move(core), [this](WorkerPort& port) {
+        const bool is_first = port.worker().value % setup_.engine().cluster.workers == 0;
+        if (is_first && !std::exchange(has_trained_, true)) on_first_training(port.worker());
+        node_->serve(port);
+      });
+  if (is_alone()) return;
+
+  const CallRunner run_call = [this](Call& call) { driver_->call(call); };
+  sending_store_ = std::make_shared<SendingStore>(run_call, place_.self, cluster.instance);
+  const bool may_join_late = place_.joins_later || config.has_external_store();
+  exchange_ =
+      std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(), may_join_late);
+  // With an external store this node has no folder yet, unless it resumes.
+  const bool has_folder = config.has_external_store() ? static_cast<bool>(setup_.flags.resume)
+                                                      : !setup_.flags.run_folder.empty();
+  if (place_.self.value == 0 && place_.precedes_job && has_folder) offer_.emplace(setup_.flags);
+}
+
+void RealNode::on_first_training(WorkerId first_worker) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (offer_) offer_->withdraw();
+  }
+  // The warning is delayed until now, so that a job that cannot start prints only its error.
+  if (!is_alone() && !supervisor_ && first_worker == WorkerId{0}) {
+    warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
+  }
+  const Faults& faults = setup_.flags.faults;
+  if (faults.kill_after > 0 && faults.killed_node == place_.self.value && !place_.joins_later) {
+    kill_timer_.emplace(faults.kill_after);
+  }
+}
+
+// Answers other nodes' requests for data and for the run's files, and stores the files they send.
+void RealNode::serve_files() {
+  const CallRunner run_call = [this](Call& call) { driver_->call(call); };
+  const PathResolver data = [this](const std::string& name) { return exchange_->locate(name); };
+  FileServer(run_call, offer_ ? offer_->with_run_files(data) : data,
+             [this](const std::string& name) { return sending_store_->local_path_of(name); })
+      .serve();
+}
+
+void RealNode::start_loop() {
+  if (membership_store_) {
+    membership_store_->start([this](Event event) { driver_->post_event(std::move(event)); });
+  }
+  if (leave_requests_)
+    leave_requests_->set_handler([this](LeaveAsked asked) { driver_->post_event(asked); });
+  loop_ = std::thread([this] {
+    run_loop();
+    exit_if_program_hangs();
+  });
+}
+
+void RealNode::exit_if_program_hangs() {
+  if (is_alone() || !leave_requests_ || job_finished(*over_)) return;
+  const std::chrono::nanoseconds limit(setup_.engine().cluster.hang_limit.ns);
+  if (awaited_.get_future().wait_for(limit) == std::future_status::ready) return;
+  if (std::ranges::all_of(node_->workers(), [](auto& w) { return w->slot.has_told_program(); }))
+    return;
+  setup_.events->log(
+      Level::warning,
+      fmt::format("node {} exits, because its program hangs and the job is over for it: {}",
+                  place_.self.value, over_->reason));
+  request_stack_trace();
+  std::_Exit(exit_status(*over_));
+}
+
+void RealNode::run_loop() {
+  JobOver over;
+  try {
+    const std::stop_callback stop(setup_.config.stop,
+                                  [&] { driver_->post_event(LeaveAsked{true}); });
+    const std::stop_callback cancel(setup_.config.cancel, [&] { driver_->stop("cancelled"); });
+    if (!is_alone()) driver_->run_in_background([this] { serve_files(); });
+    over = driver_->run();
+  } catch (const std::exception& error) {
+    over = {.reason = exception_text(error), .code = code_of(error)};
+  }
+  kill_timer_.reset();
+  if (leave_requests_) leave_requests_->finish();
+  if (exchange_) exchange_->close();
+  const std::lock_guard lock(mutex_);
+  const Flags& flags = setup_.flags;
+  if (over.ok && !over.left && place_.self.value == flags.faults.throwing_node &&
+      !place_.joins_later) {
+    warn_of_unreached_throw(setup_);
+  }
+  over = node_->outcome(std::move(over));
+  // Log why this node has left, because the program gets no exception that would say so.
+  if (job_finished(over) && over.left && !supervisor_)
+    setup_.events->log(Level::warning, over.reason);
+  if (membership_store_ && over.ok && !over.left) {
+    membership_store_->job_over(job_finished(over));
+  }
+  membership_store_.reset();
+  try {
+    node_->conclude(over);
+  } catch (const std::exception& error) {
+    over = {.reason = exception_text(error), .code = code_of(error)};
+  }
+  end(over);
+}
+
+// REQUIRES: mutex_ is held.
+void RealNode::end(const JobOver& over) {
+  over_ = over;
+  offer_.reset();
+  if (supervisor_) supervisor_->report(over);
+  node_->close(over);
+  ended_.request_stop();
+}
+
+// A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
+void RealNode::locate_run() {
+  if (located_run_) return;
+  const bool asks = place_.precedes_job && place_.self.value > 0 && !place_.host.empty();
+  located_run_ =
+      asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
+           : RemoteRun{setup_.flags};
+}
+
+void RealNode::on_ready(const std::exception* failure) {
+  if (failure) return refuse(*failure);
+  try {
+    locate_run();
+    const std::lock_guard lock(mutex_);
+    if (over_) return;
+    node_->attach(*core_, *cluster_,
+                  {.flags = located_run_->flags,
+                   .joins_later = place_.joins_later,
+                   .sending_store = place_.host.empty() ? nullptr : sending_store_,
+                   .sees_run_folder = located_run_->sees_folder,
+                   .after_joining_run = [this] { reserved_folder_.reset(); },
+                   .before_summary = [this] { cluster_->reports_stragglers = false; },
+                   .after_checkpoint = [this](const auto& folder) { report_checkpoint(folder); }});
+    const Scheme& scheme = *setup_.engine().sync.scheme;
+    cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
+                             scheme.staleness.bounded()};
+    cluster_->averaged_values =
+        node_->declared().averaged_values() * setup_.engine().cluster.workers;
+    cluster_->state_values = state_values_of(node_->declared(), setup_.engine().cluster.nodes);
+    const Description& description = node_->declared().description();
+    driver_->post_event(
+        Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),
+                 .examples = description.examples,
+                 .state_machines = state_machines_of(setup_.engine())});
+    if (is_alone()) start_loop();
+  } catch (const std::exception& error) {
+    refuse(error);
+  }
+}
+
+void RealNode::report_checkpoint(const std::string& folder) {
+  if (!supervisor_ || !supervisor_->startup_message().has_wrapper) return;
+  if (setup_.config.fetch_checkpoint) return;  // the program keeps its checkpoints in another place
+  if (const auto checkpoint = describe_new_checkpoint(folder)) supervisor_->report(*checkpoint);
+}
+
+// Tells the other nodes why this node cannot take part. If there are none, the job ends at once.
+void RealNode::refuse(const std::exception& error) {
+  if (!is_alone()) {
+    return driver_->post_event(Prepared{.error = exception_text(error), .code = code_of(error)});
+  }
+  const std::lock_guard lock(mutex_);
+  end({.reason = exception_text(error), .code = code_of(error)});
+}
+
+Worker& RealNode::only_worker() {
+  if (node_->workers().size() == 1) return *node_->workers()[0];
+  const Error error(
+      "join() returns a single Run, but cluster.workers is above 1; use hemiola::run(), which "
+      "calls a function in each worker");
+  refuse(error);
+  wait_until_over();
+  throw error;
+}
+
+// Returns false if the node cannot go on.
+bool RealNode::prepare(const Program& program) {
+  try {
+    // With an external store, a node may have to wait long for a peer, and may learn only when it
+    // joins which checkpoint the run resumes from. It therefore loads its data first.
+    const bool has_store = setup_.engine().has_external_store();
+    if (!has_store) locate_run();
+    if (!program.prepare) return true;
+    const Flags& flags = has_store ? setup_.flags : located_run_->flags;
+    const bool precedes_job = is_alone() || place_.precedes_job;
+    const bool is_first_node = place_.self.value == 0 && precedes_job;
+    const Preparation preparation{has_store ? "" : flags.resume.path,
+                                  exchange_,
+                                  setup_.events,
+                                  is_first_node,
+                                  !is_alone() && place_.host.empty(),
+                                  memory_limit(setup_.engine()),
+                                  flags.run_folder,
+                                  precedes_job,
+                                  !has_store && (is_first_node || !flags.run_id.empty())};
+    const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
+    if (is_alone()) work();
+    if (!is_alone() && !run_unless_stopped(work, ended_.get_token())) return false;
+    if (const auto revised = program.revise_settings ? program.revise_settings() : std::nullopt) {
+      const std::lock_guard lock(mutex_);
+      revise_settings(setup_, *revised);
+    }
+    return true;
+  } catch (const std::exception& error) {
+    refuse(error);
+    return false;
+  }
+}
+
+Result RealNode::run(const Program& program) {
+  const auto& workers = node_->workers();
+  if (prepare(program)) {
+    std::vector<std::jthread> threads;
+    try {
+      for (size_t w = 1; w < workers.size(); ++w) {
+        threads.emplace_back([&, w] { workers[w]->run_program(program.work); });
+      }
+      workers[0]->run_program(program.work);
+    } catch (const std::system_error& no_thread) {
+      workers[0]->fail(
+          Error(fmt::format("cannot start worker {} of {} ({}); use fewer workers, or raise "
+                            "`ulimit -u` and `ulimit -v`",
+                            threads.size() + 2, workers.size(), no_thread.what())));
+    }
+  }
+  wait_until_over();
+  for (const auto& worker : workers) rethrow_unless_error(worker->failure);
+  if (!job_finished(*over_)) throw error_of_outcome(*over_);
+  return workers[0]->result.value_or(Result{.took_part = false});
+}
+
+void RealNode::wait_until_over() {
+  if (loop_.joinable()) {
+    awaited_.set_value();
+    loop_.join();
+  }
+  leave_requests_.reset();
+}
+
+}  // namespace hemiola::runtime

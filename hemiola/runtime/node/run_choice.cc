@@ -1,0 +1,242 @@
+#include "hemiola/runtime/node/run_choice.h"
+
+#include <fmt/core.h>
+
+#include <filesystem>
+
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/runtime/files/checkpoint_restore.h"
+#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/storage/run_files.h"
+
+namespace hemiola::runtime {
+namespace {
+
+namespace fs = std::filesystem;
+
+bool has_checkpoint_anywhere(const std::string& run) {
+  return has_checkpoint(run) || newer_checkpoint_elsewhere(run);
+}
+
+// Returns the path of the run or the checkpoints to resume from. `requested` is the value of
+// Config::resume; if it is empty, this job's own run is used. `runs` is the folder of the job's
+// runs, or of its simulations.
+std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
+                             const std::string& runs) {
+  if (!requested.empty()) return resolve_run(requested, has_checkpoint_anywhere);
+  const std::string& run_folder = setup.flags.run_folder;
+  const std::string from =
+      run_folder.empty() ? resolve_run(runs, has_checkpoint_anywhere) : run_folder;
+  if (!checkpoints_in(from + "/checkpoints").empty() || has_checkpoint_anywhere(from)) return from;
+  throw Error(
+      fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
+                  "the folder of another run to --resume",
+                  from));
+}
+
+// A run has only one folder of checkpoints. With a second one, a later resume could miss the newest
+// checkpoint.
+void require_same_checkpoint_folder(const NodeSetup& setup) {
+  const std::string earlier = setup.flags.run_folder + "/checkpoints";
+  std::error_code error;
+  if (checkpoints_in(earlier).empty() ||
+      fs::equivalent(earlier, checkpoint_folder(setup.engine(), setup.flags), error)) {
+    return;
+  }
+  throw Error(
+      fmt::format(
+          "the run keeps its checkpoints in {}; resume with the same checkpoint.dir as before, or "
+          "continue in a new run with --resume {} --out FOLDER",
+          fs::weakly_canonical(earlier, error).string(), setup.flags.run_folder),
+      ErrorCode::incompatible);
+}
+
+RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
+                    const std::string& runs) {
+  Flags& flags = setup.flags;
+  const bool has_folder = !flags.run_folder.empty();
+  if (resume == kResumeIfAny) {
+    const std::string run =
+        has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint_anywhere);
+    // If the run is still in progress, this node will join it, so it need not wait for the folder.
+    // The user sees this error only if the run's nodes fail before they admit this node. The folder
+    // is then free, so the error's code asks for a retry.
+    if (setup.settings.has_external_store() && is_alive(run)) {
+      throw Error("the run in " + run + " was still running when node 0 started",
+                  ErrorCode::unavailable);
+    }
+    if (has_checkpoint_anywhere(run)) return begin_run(setup, "", runs);
+    const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
+    if (!has_failed) return begin_run(setup, std::nullopt, runs);
+    RunFolder folder = RunFolder::resume(run);
+    flags.run_id = folder.run_id();
+    return folder;
+  }
+  const std::string from = resume ? source_of_resume(setup, *resume, runs) : "";
+  if (resume) require_newest_results_in(from);
+  std::error_code error;
+  const bool continues =
+      resume && has_run(from) && (!has_folder || fs::equivalent(from, flags.run_folder, error));
+  RunFolder folder = continues    ? RunFolder::resume(from)
+                     : has_folder ? RunFolder::begin(flags.run_folder)
+                                  : RunFolder::next(runs);
+  flags.run_folder = folder.path();
+  flags.run_id = folder.run_id();
+  if (continues) {
+    require_same_checkpoint_folder(setup);
+    remove_checkpoint_host(from);  // it is void
+  }
+  if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
+  return folder;
+}
+
+void run_frontend_resume_check(const NodeSetup& setup, const Manifest& manifest) {
+  const auto& frontend = setup.config.frontend;
+  if (frontend && frontend->check_resume) frontend->check_resume(manifest);
+}
+
+ResumeFlags flags_to_resume(const std::string& checkpoint, const Manifest& manifest) {
+  return {.path = checkpoint,
+          .epoch = manifest.epoch(),
+          .planned_workers = manifest.planned_workers,
+          .manifest_hash = hash_of_manifest_in(checkpoint)};
+}
+
+// A warm start: the run takes only the rows of a saved model, and begins with its first epoch.
+ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
+                             EventStream& events) {
+  const Manifest manifest = read_manifest(folder);
+  run_frontend_resume_check(setup, manifest);
+  verify(folder, manifest);
+  events.text(fmt::format("starting from the model in {}\n", folder));
+  return {.path = folder,
+          .planned_workers = setup.settings.nodes() * setup.settings.workers(),
+          .manifest_hash = hash_of_manifest_in(folder)};
+}
+
+}  // namespace
+
+std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
+  const Config& config = setup.config;
+  if (config.writes_files) {
+    const std::string runs = "runs/" + setup.settings.name() + (simulated ? "/sim" : "");
+    return begin_run(setup, config.resume, runs);
+  }
+  if (!config.folder.empty() || config.resume) {
+    throw Error("a run without files (writes_files = false) cannot have a folder or resume");
+  }
+  return std::nullopt;
+}
+
+void fetch_checkpoint(NodeSetup& setup, bool decides) {
+  if (setup.flags.resume || !setup.config.fetch_checkpoint) return;
+  try {
+    const std::string folder = setup.config.fetch_checkpoint();
+    if (!decides || folder.empty()) return;
+    setup.flags.resume = checkpoint_to_resume(setup, folder, *setup.events);
+  } catch (const Error& error) {
+    // The job may be running already, and then this node gets its state from the others.
+    if (decides || error.code() != ErrorCode::unavailable) throw;
+    setup.events->log(Level::warning, error.what());
+  }
+}
+
+void announce_folder(const NodeSetup& setup) {
+  const auto& frontend = setup.config.frontend;
+  if (frontend && frontend->on_folder) {
+    frontend->on_folder(setup.flags.run_folder, static_cast<bool>(setup.flags.resume));
+  }
+}
+
+ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
+                                 EventStream& events) {
+  const bool is_model = has_manifest(from) && read_manifest(from).sequence == 0;
+  if (is_model) return start_from_model(setup, from, events);
+  const std::string own_folder = checkpoint_folder(setup.engine(), setup.flags);
+  auto candidates = from.empty() ? checkpoints_in(own_folder) : resolve_checkpoints(from);
+  if (from.empty() && candidates.empty()) candidates = resolve_checkpoints(setup.flags.run_folder);
+  const auto checkpoint = newest_good(candidates, [&](const std::string& why) {
+    events.log(Level::warning, "skipping a checkpoint: " + why);
+  });
+  if (!checkpoint) throw Error("there is no intact checkpoint, so the run cannot resume");
+  const Manifest& manifest = checkpoint->manifest;
+  run_frontend_resume_check(setup, manifest);
+
+  std::string text = "resuming from " + checkpoint->path;
+  const auto& frontend = setup.config.frontend;
+  // A user's program need not have epochs.
+  if (frontend || manifest.epoch() > 0) text += fmt::format(", epoch {}", manifest.epoch());
+  if (frontend && frontend->epochs > 0) text += fmt::format(" of {}", frontend->epochs);
+  if (const size_t blocks = manifest.blocks_done_in_epoch(); blocks > 0) {
+    text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
+  }
+  // Without a frontend the scheme is not known yet, because it depends on what the user's program
+  // declares on the nodes.
+  const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";
+  events.text(text + (restored.empty() ? "" : "; ") + restored + "\n");
+
+  ResumeFlags resume = flags_to_resume(checkpoint->path, manifest);
+  std::error_code error;
+  if (fs::equivalent(folder_of(checkpoint->path), own_folder, error)) {
+    resume.number = manifest.sequence;
+    resume.last = next_sequence(own_folder) - 1;
+  }
+  return resume;
+}
+
+std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint) {
+  try {
+    const Manifest manifest = read_manifest(checkpoint);
+    ResumeFlags resume = flags_to_resume(checkpoint, manifest);
+    resume.number = resume.last = manifest.sequence;
+    return resume;
+  } catch (const Error&) {
+    return std::nullopt;
+  }
+}
+
+void verify_reported_checkpoint(const ResumeFlags& resume) {
+  try {
+    if (!sees_checkpoint(resume)) throw Error("this host no longer has it");
+    verify(resume.path, read_manifest(resume.path));
+  } catch (const Error& error) {
+    throw Error(fmt::format("cannot resume from {}: {}", resume.path, error.what()),
+                ErrorCode::state_lost);
+  }
+}
+
+bool sees_checkpoint(const ResumeFlags& resume) {
+  return hash_of_manifest_in(resume.path) == resume.manifest_hash;
+}
+
+void link_checkpoints(const EngineConfig& config, const Flags& flags) {
+  if (config.checkpoint.folder.empty() || config.checkpoint.every.never()) return;
+  const std::string link = flags.run_folder + "/checkpoints";
+  const fs::path target = fs::absolute(checkpoint_folder(config, flags));
+  std::error_code ignored;
+  if (fs::is_symlink(link, ignored) && fs::read_symlink(link, ignored) != target) {
+    fs::remove(link, ignored);
+  }
+  fs::create_directory_symlink(target, link, ignored);
+}
+
+bool join_run(const EngineConfig& config, const std::string& text, Flags& flags) {
+  Flags received = flags;
+  if (!decode_run_identity(text, received))
+    throw Error("cannot decode the description of the run that the first node sent");
+  if (!received.refusal.empty()) throw Error(received.refusal, received.refusal_code);
+  // A launcher gives all nodes the same run id, but it does not know about a checkpoint that node 0
+  // has fetched.
+  if (received.run_id == flags.run_id && (flags.resume || !received.resume)) return false;
+  if (flags.folder_is_explicit) received.run_folder = flags.run_folder;
+  ResumeFlags& resume = received.resume;
+  if (resume.number > 0) {
+    resume.path = checkpoint_folder(config, received) + "/" + checkpoint_name(resume.number);
+  }
+  flags = received;
+  return true;
+}
+
+}  // namespace hemiola::runtime

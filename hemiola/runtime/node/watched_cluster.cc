@@ -1,0 +1,72 @@
+#include "hemiola/runtime/node/watched_cluster.h"
+
+#include <cstdlib>
+#include <utility>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/launch/this_process.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// The size of the restart points that a worker's call announces, or 0 for any other event.
+uint64_t restart_point_bytes_in(const Event& event) {
+  const auto* posted = std::get_if<CallPosted>(&event);
+  if (!posted || static_cast<const ClusterCall*>(posted->call)->op != ClusterOp::reduce) return 0;
+  return static_cast<const Reduce*>(posted->call)->restart_point_bytes;
+}
+
+}  // namespace
+
+void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
+  if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
+  if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
+    update_busy_allowance();
+    // A replacement would start as slowly as this process has, and get the state at 1 Gbit/s.
+    const double transfer = static_cast<double>(state_values * sizeof(float)) / 125e6;
+    set_replacement_time(std::max(kShortestReplacementTime, seconds(process_age() + transfer)));
+  }
+  if (const uint64_t bytes = restart_point_bytes_in(event); bytes > largest_restart_points_) {
+    largest_restart_points_ = bytes;
+    update_busy_allowance();
+  }
+  const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
+  ClusterStateMachine::on(event, now, out);
+  if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});
+  if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
+}
+
+// A node sends no heartbeat while it handles an event. An averaging scheme copies or compresses a
+// whole replica in one event, and the program's state is copied several times on its way into the
+// progress log. These rates allow for memory that is touched for the first time.
+void WatchedCluster::update_busy_allowance() {
+  constexpr uint64_t kValuesPerSecond = 16 << 20, kStateBytesPerSecond = 8 << 20;
+  const uint64_t whole_seconds =
+      averaged_values / kValuesPerSecond + largest_restart_points_ / kStateBytesPerSecond;
+  set_busy_allowance(seconds(static_cast<double>(whole_seconds)));
+}
+
+void WatchedCluster::sample_waits(Instant now) {
+  const Duration mean = std::max(last_mean_, recorder_.blocked());
+  // A late timer means that this process was suspended, which must not count as waiting for others.
+  if (now - last_sample_ < heartbeat_ + heartbeat_) counted_ = counted_ + (mean - last_mean_);
+  last_mean_ = mean, last_sample_ = now;
+  set_waited(counted_);
+  if (!reports_stragglers) return;
+  if (const auto line = stragglers_.observe(waited(), now)) events_.text(*line + "\n");
+  if (const auto share = communication_.observe(waited(), now)) {
+    events_.emit(advise_on_communication(*share, sync_method));
+  }
+}
+
+void WatchedCluster::report_stall(const std::string& line, Outbox&) {
+  events_.log(Level::warning, line);
+  request_stack_trace();
+}
+
+void WatchedCluster::abandon_program(const JobOver& over) {
+  before_exit(over);
+  std::_Exit(exit_status(over));
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,167 @@
+#include "hemiola/runtime/rows/program_replicas.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// Workers find out through a sum whether they all have the same hash: n numbers are equal if n
+// times the sum of their squares is the square of their sum. The hash is cut into pieces for which
+// these sums are exact.
+constexpr uint32_t kHashPieceBits = 16;
+
+void append_hash_terms(uint64_t hash, std::vector<double>& terms) {
+  for (uint32_t shift = 0; shift < 64; shift += kHashPieceBits) {
+    const auto piece = static_cast<double>(hash >> shift & ((1u << kHashPieceBits) - 1));
+    terms.insert(terms.end(), {piece, piece * piece});
+  }
+}
+
+bool hashes_are_equal(std::span<const double> sums, uint64_t workers) {
+  for (size_t i = 0; i < sums.size(); i += 2) {
+    const auto sum = static_cast<uint64_t>(sums[i]);
+    if (workers * static_cast<uint64_t>(sums[i + 1]) != sum * sum) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+void ProgramReplicas::start(WorkerGeneration& generation) {
+  if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
+  if (!before_replay_.empty()) return;  // an earlier attempt has obtained the model
+  // The node may have gone through several generations by now, but no mean can have been computed
+  // without this worker, so joined_running_job() still says whether it lacks the model.
+  has_model_ = !generation.node.borrowed_replicas->joined_running_job();
+  hash_after_mean_ = hash();
+  position_.after_replay = [this] { undo_replayed_changes(); };
+  if (has_model_ && generation.catching_up()) return keep_values_until(generation.log().pass());
+  resume_exchanges(generation);
+}
+
+// Workers that have the model take part in the mean when they reach a step or an operation that the
+// job has not completed yet. The mean then includes all that the program has done up to that point.
+// A joining process must therefore undo its changes up to that point too, and not only those up to
+// the last operation that it replays.
+bool ProgramReplicas::resume_exchanges(WorkerGeneration& generation) {
+  if (!are_in_use() || declared_.exact_steps()) return false;
+  if (has_model_ && generation.catching_up()) return false;
+  undo_replayed_changes();
+  before_replay_.clear();
+  if (generation.averaging.is_running || generation.was_concluded) return false;
+  position_.changed = average(generation) || position_.changed;
+  return true;
+}
+
+void ProgramReplicas::keep_values_until(uint32_t pass) {
+  replay_ends_at_ = pass;
+  before_replay_.clear();
+  for (const DeclaredReplica& replica : declared_.replicas()) {
+    before_replay_.emplace_back(replica.memory.values.begin(), replica.memory.values.end());
+  }
+}
+
+void ProgramReplicas::undo_replayed_changes() {
+  for (size_t i = 0; i < before_replay_.size(); ++i) {
+    std::ranges::copy(before_replay_[i], declared_.replicas()[i].memory.values.begin());
+  }
+  if (position_.pass >= replay_ends_at_) before_replay_.clear();
+}
+
+Duration ProgramReplicas::call_scheme(WorkerGeneration& generation, AverageCall& call) {
+  // A replica has callbacks only if it is the program's only replica.
+  const AveragedValues& memory = declared_.replicas()[0].memory;
+  if (memory.copy_from_model) memory.copy_from_model();
+  const Instant start = generation.port.now();
+  generation.port.call(call);
+  const Duration took = generation.port.now() - start;
+  if (memory.copy_to_model) memory.copy_to_model();
+  return took;
+}
+
+void ProgramReplicas::step(WorkerGeneration& generation, uint64_t examples) {
+  WorkerGeneration::Averaging& averaging = generation.averaging;
+  if (!are_in_use() || !averaging.is_running) return;
+  const AverageRule& rule = generation.node.borrowed_replicas->options().rule;
+  if (generation.place().workers() == 1 && !rule.has_outer_optimizer()) return;
+  // A loop over blocks takes steps even if it only evaluates. Such steps must not start averaging
+  // rounds, because momentum would move the model in them.
+  has_changed_ = has_changed_ || declared_.exact_steps() || hash() != hash_after_mean_;
+  if (!has_changed_) return;
+  StepCall call;
+  call.examples = examples;
+  averaging.waited = averaging.waited + call_scheme(generation, call);
+  averaging.delays.add(call.delay);
+}
+
+void ProgramReplicas::end_exchanges(WorkerGeneration& generation) {
+  if (!are_in_use() || !generation.averaging.is_running) return;
+  IdleCall call;
+  generation.idle = generation.idle + call_scheme(generation, call);
+}
+
+uint64_t ProgramReplicas::hash() const {
+  uint64_t hash = 0;
+  for (const DeclaredReplica& replica : declared_.replicas()) {
+    if (replica.memory.copy_from_model) replica.memory.copy_from_model();
+    hash = mix(hash, hash_bytes(std::as_bytes(replica.memory.values)));
+  }
+  return hash;
+}
+
+bool ProgramReplicas::average(WorkerGeneration& generation) {
+  if (!are_in_use()) return false;
+  const uint64_t own_hash = hash();
+  std::vector<double> sums = {has_model_ ? 1.0 : 0.0,
+                              has_model_ && own_hash != hash_after_mean_ ? 1.0 : 0.0};
+  append_hash_terms(own_hash, sums);
+  sums = generation.sum(std::move(sums));
+  if (sums[0] == 0) {
+    throw Error(
+        "all nodes that had the model failed before a new node received it; continue from the last "
+        "checkpoint with --resume",
+        ErrorCode::state_lost);
+  }
+  WorkerGeneration::Averaging& averaging = generation.averaging;
+  MeanCall call;
+  call.are_equal = hashes_are_equal(std::span(sums).subspan(2), generation.place().workers());
+  call.has_model = has_model_;
+  const bool any_has_changed = sums[1] > 0;
+  if (!call.are_equal || any_has_changed || !averaging.is_running) {
+    averaging.waited = averaging.waited + call_scheme(generation, call);
+    averaging.is_running = true;
+    if (!std::exchange(has_model_, true)) keep_values_until(UINT32_MAX);
+    averaging.rounds = std::move(call.reasons);
+    generation.sum({});  // nobody may take a step while the mean is incomplete on another node
+  }
+  has_changed_ = false;
+  hash_after_mean_ = call.are_equal ? own_hash : hash();
+  return any_has_changed;
+}
+
+void ProgramReplicas::prepare_saving(WorkerGeneration& generation) {
+  if (!are_in_use()) return;
+  end_exchanges(generation);
+  average(generation);
+  if (!generation.is_first_of_node()) return;
+  for (const DeclaredReplica& replica : declared_.replicas()) {
+    if (replica.table) copy_to_table(replica, generation.node.tables);
+  }
+}
+
+void ProgramReplicas::copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const {
+  const std::span<const float> values = replica.memory.values;
+  const size_t length = declared_.table(*replica.table).length;
+  for (const PartitionView& partition : tables.owned_partitions(*replica.table)) {
+    for (uint32_t i = 0; i < partition.rows; ++i) {
+      const size_t first = partition.key(i).value * length;
+      std::copy_n(&values[first], std::min(length, values.size() - first), partition.row(i).data());
+    }
+  }
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,37 @@
+#include "hemiola/runtime/steps/state_note.h"
+
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+#include "hemiola/error.h"
+
+namespace hemiola::runtime {
+
+uint64_t digest_of(const ExactModel& model) {
+  uint64_t digest = hash_bytes(model.identity);
+  for (const SummedTensor& tensor : model.tensors) {
+    digest = mix(mix(digest, hash_bytes(tensor.name)), tensor.size);
+  }
+  return digest;
+}
+
+std::string encode_state_note(const StateNote& note) {
+  Writer out;
+  out.put(note.model_digest).put(note.pass);
+  note.open.write(out);
+  out.put(note.micro_batches).put(note.follows_operation);
+  note.last_step.write(out);
+  encode(out, note.restart_points);
+  const Bytes bytes = std::move(out).take();
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+StateNote decode_state_note(const std::string& bytes) {
+  Reader in(std::as_bytes(std::span(bytes)));
+  StateNote note{in.get<uint64_t>(),       in.get<uint32_t>(), steps::OpenStep::read(in),
+                 in.get<uint32_t>(),       in.get<bool>(),     steps::StepOutcome::read(in),
+                 decode_restart_points(in)};
+  if (in.finished()) return note;
+  throw Error("the record of the steps in the checkpoint is damaged; resume from an older one");
+}
+
+}  // namespace hemiola::runtime
