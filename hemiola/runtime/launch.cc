@@ -9,8 +9,6 @@
 namespace hemiola {
 namespace {
 
-// For a user program, completes the configuration with a job name that is derived from the command,
-// and with the settings in the environment.
 Config config_for_command(const std::vector<std::string>& command, Config config) {
   if (config.frontend || command.empty()) return config;
   if (config.name.empty()) config.name = job_name_of(command);

@@ -1,6 +1,4 @@
-// For tests of the public API: quiet configurations, random faults, and a training program whose
-// correct result is known. Inside a TEST write `hemiola::Run`, because gtest has a member of that
-// name.
+// For tests of the public API. Inside a TEST write `hemiola::Run`, because gtest has a Run too.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -16,14 +14,13 @@
 
 namespace hemiola::runtime {
 
-// Returns `config`, changed so that the job prints nothing and writes no files.
 inline Config silent(Config config = {}) {
   config.writes_files = false;
   config.output = {.quiet = true, .log = nullptr};
   return config;
 }
 
-// The same, but the job writes its checkpoints and its model to folder.path("run").
+// The job writes to folder.path("run").
 inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   config = silent(std::move(config));
   config.writes_files = config.simulation.checkpoints = true;
@@ -31,27 +28,20 @@ inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   return config;
 }
 
-// Returns `config`, changed so that the job resumes from the files of its latest run, which is what
-// an empty string in `resume` means.
 inline Config resuming(Config config) {
   config.resume = "";
   return config;
 }
 
-// The values of a table (a matrix of parameters) in the model that a job from in_folder() saved.
 inline std::vector<float> saved_values(const test::TempFolder& folder, const std::string& table) {
   const ModelReader model(folder.path("run"));
   const Matrix rows = model.values(model.table(table));
   return {rows.data.data(), rows.data.data() + size_t{rows.rows} * rows.columns};
 }
 
-// How many random seeds a test tries for each scheme, which is a method by which the workers
-// synchronise the model, such as "ssp(3)".
 inline uint64_t seeds_each() { return test::all_seeds() ? 60 : 12; }
 
-// Configures a job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. Times
-// are simulated: the whole job processes one example per millisecond, so 1200 examples keep it
-// running that long.
+// 2 to 8 nodes, of which one is killed within 1.2 s. The job processes one example per millisecond.
 inline Config with_a_kill(uint64_t seed, const std::string& scheme, double restart_chance = 0.5) {
   Random random(seed);
   const auto from = [&](int low, int high) {
@@ -69,7 +59,6 @@ inline Config with_a_kill(uint64_t seed, const std::string& scheme, double resta
   return config;
 }
 
-// Calls `test` with jobs from with_a_kill(), `count` for each scheme.
 inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t count,
                           double restart_chance, const std::function<void(Config)>& test) {
   uint64_t seed = test::first_seed() - 1;
@@ -85,14 +74,8 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
   }
 }
 
-// A program in which each example adds 1 to a row of each of two tables, by default in three
-// epochs. After a failure some blocks (parts of the data) are repeated. The "exact" table
-// (`stamped`) records in each row which updates it has applied and skips repeated ones, so it must
-// count every example once; the "plain" one may count repeated work twice. The program also counts
-// the examples without a table: run.add() adds to a sum over all workers, which run.totals()[0]
-// returns after the loop over blocks. run.step(n) ends a training step of n examples,
-// run.state() registers a variable to be restored after a failure, and run.once() calls a function
-// on one worker only.
+// Each example adds 1 to a row of two tables. The exact table and the totals must count it once,
+// while the plain table may count repeated blocks twice.
 struct Counting {
   static constexpr size_t kExamples = 400, kRows = 50;
 
@@ -127,11 +110,10 @@ struct Counting {
   int epochs = 3;
   size_t block_size = 8;
   std::function<void(Run&, int epoch)> after_step = {};
-  std::vector<float> exact = {}, plain = {};  // the final values of the two tables
-  double total = 0;                           // the examples that the job counted in all epochs
+  std::vector<float> exact = {}, plain = {};
+  double total = 0;  // the examples that the job counted in all epochs
 };
 
-// Collects the events of one type from the jobs of a configuration.
 template <class Event>
 void collect(Config& config, std::vector<Event>& into) {
   config.listener = [&into, before = config.listener](const RunEvent& event) {
@@ -140,7 +122,6 @@ void collect(Config& config, std::vector<Event>& into) {
   };
 }
 
-// Expects `action` to throw an Error whose message contains `words`.
 inline void expect_error(const std::string& words, const std::function<void()>& action) {
   try {
     action();

@@ -21,7 +21,6 @@
 namespace hemiola::runtime {
 namespace {
 
-// An entry of Simulation::kills or Simulation::restarts.
 struct NodeFault {
   Instant at;
   uint32_t node;
@@ -151,8 +150,6 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
   return options;
 }
 
-// Shows the bottleneck: the share of the time in which event loops and network cards were busy, as
-// a mean and for the busiest node.
 std::string utilisation_text(const sim::World& world, Duration span) {
   const auto nodes = static_cast<uint32_t>(world.nodes());
   const auto describe = [&](const char* what, const auto& busy) {
@@ -259,8 +256,7 @@ class Simulator {
     }
   }
 
-  // Warns of faults that did not have the intended effect, because the user would otherwise assume
-  // that the result reflects them.
+  // The user would otherwise assume that the result reflects these faults.
   void warn_of_ineffective_faults(const sim::Outcome& outcome) const {
     EventStream& events = *setup_.events;
     for (const uint32_t node : restarted_) {

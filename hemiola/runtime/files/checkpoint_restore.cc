@@ -39,7 +39,6 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
               ErrorCode::incompatible);
 }
 
-// Reads rows from a checkpoint that is already open.
 class ResumedRows final : public RowSource {
  public:
   explicit ResumedRows(const CheckpointReader& checkpoint) : checkpoint_(checkpoint) {}

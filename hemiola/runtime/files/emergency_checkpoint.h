@@ -1,17 +1,11 @@
-// Saves the job's state when the job cannot continue and its nodes cannot agree on an ordinary
-// checkpoint.
+// Saves the job's state when its nodes cannot agree on an ordinary checkpoint.
 //
-// That happens when nodes and the membership store (the service that records which nodes are in the
-// job) are lost together: without the store, the surviving nodes are not allowed to continue as a
-// smaller job, but between them they still have every row of the model's parameter tables, or a
-// backup copy of it. Each writes what it has into a file of its own, and the first survivor in the
-// job's list of nodes combines these files into a checkpoint. If every worker trains its own copy
-// of the model, only that survivor writes a file, because all nodes have the result of the last
-// averaging of all copies.
+// If nodes and the membership store are lost together, the survivors may not continue, but between
+// them they still have every row. Each writes a file, and the first survivor combines the files.
+// Under averaging it writes alone, because all nodes have the last mean.
 //
-// The job may still recover, so the files are written in the background. If a node's rows take at
-// most 64 MB, they are first copied in memory. Otherwise the tables are read in place, so writing
-// them is cancelled if the job continues with a new set of nodes.
+// The job may still recover, so the files are written in the background. Up to 64 MB of rows are
+// copied first. Larger tables are read in place, and a new generation cancels the write.
 #pragma once
 
 #include <atomic>
@@ -28,11 +22,7 @@ namespace hemiola::runtime {
 // Only the node's event loop calls these methods. The destructor waits until the files are written.
 class EmergencyCheckpoints {
  public:
-  // Starts to write this node's file. `generation` holds the node's tables and other state for one
-  // *generation*, the time between two changes of the set of nodes (generation.h). `blocked` says
-  // which nodes are lost and which work was finished, and `declared` has the tables that the
-  // training code has declared. Success or failure is logged to `events`. REQUIRES: the job writes
-  // checkpoints (generation.checkpoints is set).
+  // Starts to write this node's file, and logs the outcome. REQUIRES: generation.checkpoints.
   void write(BlockedJob blocked, const NodeGeneration& generation, const Declarations& declared,
              EventStream& events);
   // Cancels the writes that read tables in place, and returns when they have stopped reading. Call
@@ -40,7 +30,6 @@ class EmergencyCheckpoints {
   void release_tables();
 
  private:
-  // Lets release_tables() stop a background write and wait for it.
   struct TableUse {
     std::atomic<bool> cancelled;
     std::mutex mutex;  // held while the tables are read

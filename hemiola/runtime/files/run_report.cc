@@ -38,8 +38,7 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   reserve_disk_space();
 }
 
-// Reserves about as much disk space as the model and the summary need. If the disk cannot provide
-// it, training proceeds without a reserve.
+// For the model and the summary. If the disk has no room, training proceeds without a reserve.
 void RunReport::reserve_disk_space() {
   constexpr uint64_t kRecordBytes = 512, kKeyAndNameBytes = 24, kKnownBytesPerExample = 8;
   const auto& frontend = setup_.config.frontend;

@@ -19,7 +19,6 @@ constexpr TableId kColumnTable{1};
 // The scheduler knows which columns are free and which are urgent, so it does better than
 // reservations as long as it keeps up. Its work grows with the square of the number of nodes.
 constexpr uint32_t kLeastNodesToReserveColumns = 64;
-// A worker chooses among this many columns at the front of its queue.
 constexpr size_t kColumnsToChooseFrom = 16;
 
 }  // namespace

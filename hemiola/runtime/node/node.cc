@@ -37,7 +37,6 @@ Checkpoints::Log log_to(EventStream& events) {
   return [&events](Level level, const std::string& line) { events.log(level, line); };
 }
 
-// The line of `text` in which it first differs from `other`.
 std::string first_different_line(const std::string& text, const std::string& other) {
   const auto equal = static_cast<size_t>(std::ranges::mismatch(text, other).in1 - text.begin());
   const size_t from = text.substr(0, equal).rfind('\n') + 1;
@@ -168,7 +167,6 @@ void Node::prepare_saving_alone(const JobOver& over, const ProgressLog& log) {
   };
 }
 
-// Refuses tables that cannot fit, before they are allocated.
 void Node::watch_memory() {
   if (!declared().trains_tables()) return;
   const bool shares_machine = !attachment_.sending_store;

@@ -175,7 +175,6 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
   core.replace(StateMachineId::average, std::move(machine));
 }
 
-// The job begins with the program's own initial values, or with those of a checkpoint.
 void NodeState::start_steps(const Resumed* resumed) {
   steps_->has_model = true;
   if (!resumed) return;

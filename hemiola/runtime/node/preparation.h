@@ -1,8 +1,5 @@
-// Runs Program::prepare, in which the user's training code reads its data, while the node is
-// already connected to the others.
-//
-// Reading data can take minutes and cannot be interrupted. If the job fails or is stopped
-// meanwhile, the process should still end at once, so it does not wait for the reading thread.
+// Program::prepare can read data for minutes and cannot be interrupted. If the job ends meanwhile,
+// the process must not wait for it.
 #pragma once
 
 #include <functional>
@@ -10,10 +7,9 @@
 
 namespace hemiola::runtime {
 
-// Runs `work` in a thread of its own. Returns true when `work` has returned, and rethrows any
-// exception from it. Returns false as soon as `stop` is requested. `work` may then still run, so it
-// must own all that it uses, and a later std::exit() of this process will skip the destructors of
-// static objects.
+// Runs `work` in a thread, and rethrows its exception. Returns false as soon as `stop` is
+// requested. `work` may then still run, so it must own all that it uses, and a later std::exit()
+// skips static destructors.
 bool run_unless_stopped(std::function<void()> work, const std::stop_token& stop);
 
 }  // namespace hemiola::runtime

@@ -48,7 +48,7 @@ void require_file_descriptors(const EngineConfig& config) {
                   needed));
 }
 
-// Connects to the service that stores the membership. Returns nullptr if the leader stores it.
+// Returns nullptr if the leader stores the membership.
 std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
                                                            const NodePlace& place) {
   if (!place.store_socket.empty()) return net::membership_service_at(place.store_socket);
@@ -63,7 +63,6 @@ std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& c
   return store;
 }
 
-// The address under which the other nodes reach this one.
 std::string public_address(const NodePlace& place, const net::Listener& listener) {
   if (place.listen.empty()) return "none";
   if (place.host.empty()) return listener.address();
@@ -292,7 +291,6 @@ void RealNode::on_first_training(WorkerId first_worker) {
   }
 }
 
-// Answers other nodes' requests for data and for the run's files, and stores the files they send.
 void RealNode::serve_files() {
   const CallRunner run_call = [this](Call& call) { driver_->call(call); };
   const PathResolver data = [this](const std::string& name) { return exchange_->locate(name); };
@@ -437,7 +435,6 @@ Worker& RealNode::only_worker() {
   throw error;
 }
 
-// Returns false if the node cannot go on.
 bool RealNode::prepare(const Program& program) {
   try {
     // With an external store, a node may have to wait long for a peer, and may learn only when it

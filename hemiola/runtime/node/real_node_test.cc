@@ -1,4 +1,3 @@
-// Tests jobs that run outside the simulator, with this process as their only node.
 #include <gtest/gtest.h>
 #include <signal.h>
 

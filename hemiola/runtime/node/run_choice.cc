@@ -20,9 +20,7 @@ bool has_checkpoint_anywhere(const std::string& run) {
   return has_checkpoint(run) || newer_checkpoint_elsewhere(run);
 }
 
-// Returns the path of the run or the checkpoints to resume from. `requested` is the value of
-// Config::resume; if it is empty, this job's own run is used. `runs` is the folder of the job's
-// runs, or of its simulations.
+// An empty `requested` (Config::resume) means this job's own run in the folder `runs`.
 std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
                              const std::string& runs) {
   if (!requested.empty()) return resolve_run(requested, has_checkpoint_anywhere);

@@ -49,13 +49,11 @@ TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_rea
   }
 }
 
-// Runs each test with a temporary folder as the working directory.
 class BeginRun : public testing::Test {
  protected:
   BeginRun() : before_(fs::current_path()) { fs::current_path(folder_.path("")); }
   ~BeginRun() override { fs::current_path(before_); }
 
-  // Begins or resumes a run, writes a metrics file into its folder, and returns that folder.
   std::string begin(const std::optional<std::string>& resume = std::nullopt,
                     const std::string& out = "") {
     NodeSetup setup =

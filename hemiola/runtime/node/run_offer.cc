@@ -15,7 +15,6 @@
 namespace hemiola::runtime {
 namespace {
 
-// The file in which node 0 describes the run. Other nodes fetch it through the file transfer.
 constexpr const char* kOfferFile = ".offer";
 constexpr const char* kDownloadsFolder = "runs/.packed/received";
 
@@ -29,7 +28,7 @@ std::string path_below(const std::string& name, const std::string& folder) {
   return files_in(folder)(name.substr(folder.size() + 1));
 }
 
-// Returns the leader's offer, or an empty string if it makes none.
+// Empty if the leader makes no offer.
 std::string read_offer(const FileTransfer& transfer) {
   try {
     return transfer.read(kOfferFile);
@@ -94,7 +93,6 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   if (text_in(offered.run_folder + "/" + kOfferFile) == text) return run;
   run.sees_folder = false;
   if (!offered.resume) return run;
-  // Without a shared folder, the checkpoint to resume from must be downloaded.
   std::filesystem::create_directories(kDownloadsFolder);
   run.downloads = std::make_unique<PrivateFolder>(kDownloadsFolder);
   const std::string folder = run.downloads->path() + "/checkpoint";

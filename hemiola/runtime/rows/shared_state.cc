@@ -86,7 +86,6 @@ LocalTables tables_in(float* replica, const ReplicaLayout& layout) {
   return {layout.tables(), rows};
 }
 
-// One worker's replica of the model. The end of each step is reported to the averaging scheme.
 class ReplicaParameters final : public LocalParameters {
  public:
   ReplicaParameters(LocalTables& tables, const Declarations& declared, uint64_t seed,

@@ -56,7 +56,7 @@ void require_known_tables(const char* key, const std::map<std::string, T>& by_ta
   }
 }
 
-// Returns the edges of a topology that is defined in a file, and no edges for any other topology.
+// Empty unless the topology is defined in a file.
 std::vector<Edge> edges_of_topology(const std::string& topology) {
   const std::string path = topology.empty() ? "" : parse_topology(topology).path;
   if (path.empty()) return {};
@@ -130,7 +130,6 @@ bool needs_parameter_server(const TableSpec& spec) {
   return spec.sparse() || !spec.optimizer.adds();
 }
 
-// Begins an error message about a table for which needs_parameter_server() is true.
 std::string why_on_parameter_server(const TableSpec& spec) {
   return fmt::format("`{}` {}", spec.name,
                      spec.sparse() ? "has no `rows` and is therefore sparse" : "has an optimizer");

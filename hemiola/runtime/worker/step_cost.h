@@ -1,8 +1,4 @@
-// Artificial costs and faults that are added to each training step.
-//
-// The simulator runs a whole job in one process and in virtual time. Computation takes none of that
-// time by itself, so each step is charged a fixed time per example. Fault injection can also make
-// steps stall at random, or make one of them throw.
+// The virtual computing time and the injected faults of a training step.
 #pragma once
 
 #include <functional>
@@ -15,28 +11,23 @@ namespace hemiola::runtime {
 struct StepCost {
   double ns_per_example = 0;  // virtual time, for the simulator only
   double stall_chance = 0;    // probability that a step stalls, in real and simulated runs
-  Duration stall{};           // how long a stall lasts
-  uint64_t seed = 0;          // for the stalls, which each worker draws independently
-  uint64_t throws_at = 0;     // the step that throws an exception, counted from 1; 0: none
+  Duration stall{};
+  uint64_t seed = 0;       // for the stalls, which each worker draws independently
+  uint64_t throws_at = 0;  // the step that throws an exception, counted from 1; 0: none
 };
 
-// Applies a StepCost to the steps of one worker.
-//
 // Thread safety: belongs to one worker.
 class StepCostInjector {
  public:
-  // `port` is the worker's interface to its node, through which it sleeps and spends virtual time.
   StepCostInjector(WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : port_(port),
         cost_(cost),
         stall_random_(mix(cost.seed, port.worker().value)),
         after_step_(std::move(after_step)) {}
 
-  // Ends a step that has processed `examples` examples. Calls `after_step` with that number, and
-  // then applies the costs and faults.
+  // Calls `after_step`, and then applies the costs and faults.
   void step(size_t examples);
 
-  // The total time spent in injected stalls.
   Duration stalled() const { return stalled_; }
 
  private:
