@@ -16,7 +16,17 @@
 
 namespace hemiola {
 
-enum class ClusterOp : uint8_t { begin, next_block, reduce, defer_rebalancing, stop, finish, fail };
+enum class ClusterOp : uint8_t {
+  begin,
+  next_block,
+  reduce,
+  set_position,
+  admit,
+  defer_rebalancing,
+  stop,
+  finish,
+  fail
+};
 
 struct ClusterCall : Call {
   explicit ClusterCall(ClusterOp o) : Call(StateMachineId::cluster), op(o) {}
@@ -50,6 +60,7 @@ struct NextBlock : ClusterCall {
   // pass then stays open and the workers may continue it, for example after a checkpoint. This has
   // no effect with `fixed`.
   bool requests_pause = false;
+  bool may_stop = true;  // if false, a job that is shutting down still completes the pass
   // `done` also goes to the node with this node's backups, and is then as durable as the rows.
   bool reports_to_backup = false;
 
@@ -73,15 +84,22 @@ struct Reduce : ClusterCall {
   bool blocks_withheld = false;    // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
-  // Those made since the previous pass was closed. They are recorded only if the call closes a
-  // pass. All workers make the same ones, so only worker 0 sends them.
-  std::vector<RestartPoint> restart_points;
-  // The size of these points. Every worker sets it, so that all nodes know what is on its way.
-  uint64_t restart_point_bytes = 0;
 
   PassTotals totals;  // out, if a pass is closed
   // Out, the same for all workers: the job is shutting down, so no further pass may begin.
   bool shutting_down = false;
+};
+
+// Sets ProgressLog::position() on this node.
+struct SetPosition : ClusterCall {
+  SetPosition() : ClusterCall(ClusterOp::set_position) {}
+  std::string position;
+};
+
+// On the leader: admits the nodes that wait to join. Once proposed, a membership may take effect at
+// any time, so this call never returns, and a new generation follows even if those nodes are gone.
+struct AdmitNodes : ClusterCall {
+  AdmitNodes() : ClusterCall(ClusterOp::admit) {}
 };
 
 // On the leader: begins or ends a period without rebalancing, whose membership change would

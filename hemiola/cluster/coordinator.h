@@ -79,6 +79,9 @@ class Coordinator {
     work_.note_awaited_sum(node, round);
   }
   void pause() { work_.pause(); }
+  bool has_node_to_admit() const { return planner_.has_node_to_admit(); }
+  bool is_admitting() const { return planner_.is_admitting(); }
+  void admit(Instant now, Outbox& out);
 
   // While this is set, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }

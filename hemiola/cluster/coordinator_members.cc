@@ -68,6 +68,11 @@ void Coordinator::propose_membership(Instant now, Outbox& out) {
   }
 }
 
+void Coordinator::admit(Instant now, Outbox& out) {
+  planner_.request_admission();
+  propose_membership(now, out);
+}
+
 void Coordinator::rebalance(Instant now, Outbox& out) {
   if (phase_ != Phase::running || is_shutting_down() || !membership_.leaving.empty()) return;
   planner_.propose_rebalancing(now, out);

@@ -44,7 +44,7 @@ void MembershipPlanner::on_membership_changed(Outbox& out) {
   std::erase_if(leave_requests_,
                 [&](const auto& entry) { return !membership_.rank_of(entry.first); });
   logged_rebalancing_ = false;
-  held_ = false;
+  held_ = is_admitting_ = false;
   proposed_at_.reset();
 }
 
@@ -65,10 +65,11 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
     (leaves ? next.leaving : next.members).push_back(m);
   }
   if (next.members.empty()) next.members.swap(next.leaving);
+  const bool admits = stage == Stage::gathering || is_admitting_ || !options_.admits_on_request;
   for (const auto& [node, join] : joining_) {
     const bool would_delay_job =
         stage == Stage::stopping || (join.is_loading_data && stage != Stage::gathering);
-    if (!takes_requests || would_delay_job || next.has(node)) continue;
+    if (!takes_requests || !admits || would_delay_job || next.has(node)) continue;
     next.members.push_back({node, join.address, join.workers, {}, join.instance});
   }
   uint32_t workers = 0;
@@ -79,11 +80,18 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   return next;
 }
 
+bool MembershipPlanner::has_node_to_admit() const {
+  return !is_blocked() && std::ranges::any_of(joining_, [&](const auto& entry) {
+    return !entry.second.is_loading_data && !membership_.has(entry.first);
+  });
+}
+
 void MembershipPlanner::propose(Stage stage, Instant now, Outbox& out) {
   if (is_blocked()) return;
   Membership next = next_membership(stage);
-  const bool must_restart =
-      std::ranges::any_of(interrupted_, [&](NodeId node) { return membership_.has(node); });
+  const bool must_restart = is_admitting_ || std::ranges::any_of(interrupted_, [&](NodeId node) {
+                              return membership_.has(node);
+                            });
   if (!must_restart && are_same_processes(next.members, membership_.members) &&
       are_same_processes(next.leaving, membership_.leaving)) {
     return;

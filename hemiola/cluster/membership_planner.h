@@ -42,6 +42,10 @@ class MembershipPlanner {
     return joining_.insert_or_assign(node, join).second;
   }
   bool drop_joining(NodeId node) { return joining_.erase(node) > 0; }
+  bool has_node_to_admit() const;
+  // See AdmitNodes. The request holds until the next membership.
+  void request_admission() { is_admitting_ = true; }
+  bool is_admitting() const { return is_admitting_; }
 
   // The members that the next membership leaves out.
   const std::set<NodeId>& removed() const { return removed_; }
@@ -93,6 +97,7 @@ class MembershipPlanner {
   std::set<NodeId> interrupted_;
   std::map<NodeId, LeaveRequest> leave_requests_;
   std::set<NodeId> approved_to_leave_;
+  bool is_admitting_ = false;
   bool logged_rebalancing_ = false;     // propose_rebalancing() has logged under this membership
   bool held_ = false;                   // set while a roll call is undecided
   std::optional<Instant> proposed_at_;  // while a proposal is pending

@@ -14,7 +14,6 @@ void put(Writer& out, const std::vector<T>& values) {
   out.put_all(std::span(values));
 }
 void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
-void put(Writer& out, const std::vector<RestartPoint>& points) { encode(out, points); }
 void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
 void put(Writer& out, const ProgressLog& progress_log) { progress_log.encode(out); }
 void put(Writer& out, const std::optional<uint32_t>& number) {
@@ -31,7 +30,6 @@ void get(Reader& in, std::vector<T>& values) {
   values = in.get_all<T>();
 }
 void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
-void get(Reader& in, std::vector<RestartPoint>& points) { points = decode_restart_points(in); }
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
 void get(Reader& in, ProgressLog& progress_log) { progress_log = ProgressLog::decode(in); }
 void get(Reader& in, std::optional<uint32_t>& number) {
@@ -119,9 +117,10 @@ using AskLeaveFormat =
 Bytes AskLeave::encode() const { return AskLeaveFormat::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveFormat::read(body); }
 
-using WantBlockFormat = WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass,
-                                   &WantBlock::seed, &WantBlock::blocks, &WantBlock::plan_hash,
-                                   &WantBlock::unfinished, &WantBlock::max_blocks>;
+using WantBlockFormat =
+    WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,
+               &WantBlock::blocks, &WantBlock::plan_hash, &WantBlock::unfinished,
+               &WantBlock::max_blocks, &WantBlock::may_stop>;
 Bytes WantBlock::encode() const { return WantBlockFormat::write(*this); }
 std::optional<WantBlock> WantBlock::decode(const Bytes& body) {
   return WantBlockFormat::read(body);
@@ -136,8 +135,8 @@ std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) {
 
 using ReducePartFormat =
     WireFormat<ReducePart, &ReducePart::worker, &ReducePart::round, &ReducePart::closes,
-               &ReducePart::values, &ReducePart::blocks_withheld, &ReducePart::restart_points,
-               &ReducePart::workers, &ReducePart::block_reports, &ReducePart::resent>;
+               &ReducePart::values, &ReducePart::blocks_withheld, &ReducePart::workers,
+               &ReducePart::block_reports, &ReducePart::resent>;
 Bytes ReducePart::encode() const { return ReducePartFormat::write(*this); }
 std::optional<ReducePart> ReducePart::decode(const Bytes& body) {
   return ReducePartFormat::read(body);

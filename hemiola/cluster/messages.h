@@ -192,6 +192,7 @@ struct WantBlock {
   uint64_t plan_hash = 0;
   uint32_t unfinished = 0;
   uint32_t max_blocks = 1;
+  bool may_stop = true;
 
   Bytes encode() const;
   static std::optional<WantBlock> decode(const Bytes& body);
@@ -217,8 +218,7 @@ struct ReducePart {
   std::vector<double> values;
   // One of the workers was refused a block (GiveBlock::blocks_withheld), so the pass does not end.
   bool blocks_withheld = false;
-  std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
-  uint32_t workers = 1;                      // how many have contributed to `values`
+  uint32_t workers = 1;  // how many have contributed to `values`
   // How many BlocksDone messages the nodes of these workers have sent since their previous
   // ReducePart. Those messages go directly to the leader, which waits for them because this
   // ReducePart may overtake them.

@@ -86,6 +86,8 @@ struct ClusterOptions {
   // The job ends if rows may have lost updates, even if they were restored from a checkpoint.
   // `allow_row_reset` overrides this.
   bool needs_every_update = false;
+  // Nodes join a running job only through the call AdmitNodes.
+  bool admits_on_request = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
   // How long a blocked job waits for the membership store, for a quorum, or for space on a disk.
   Duration patience = seconds(600);

@@ -81,6 +81,8 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   for (const auto& [from, request] : std::exchange(deferred_requests_, {})) {
     coordinator_->on_message(request, now, out);
   }
+  const bool can_propose = !store_.unreachable_since() && !store_.belongs_to_other_run();
+  wants_pause_ = is_shutting_down() || (can_propose && coordinator_->has_node_to_admit());
 }
 
 void ClusterStateMachine::on_timer(uint64_t tag, Instant now, Outbox& out) {
@@ -329,6 +331,11 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
     add_to_sum(calls_.reduce(static_cast<Reduce&>(call), now, out), now, out);
+  } else if (call.op == ClusterOp::set_position) {
+    calls_.set_position(std::move(static_cast<SetPosition&>(call).position));
+    out.complete(call);
+  } else if (call.op == ClusterOp::admit) {
+    if (coordinates()) coordinator_->admit(now, out);
   } else if (call.op == ClusterOp::stop) {
     on_leave_requested({.whole_job = true}, out);
     out.complete(call);

@@ -28,6 +28,7 @@
 // no member can take over, which requires a membership store.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <optional>
@@ -67,7 +68,7 @@ struct NodeLink {
   // The node is being sent the model, and has nothing that the others lack.
   std::function<bool()> only_receives = [] { return false; };
   std::function<std::vector<WorkerSample>()> workers = [] { return std::vector<WorkerSample>(); };
-  std::function<void(const JobOver&, const ProgressLog&)> on_end = [](auto&, auto&) {};
+  std::function<void(const JobOver&)> on_end = [](auto&) {};
 };
 
 class ClusterStateMachine : public StateMachine {
@@ -76,6 +77,10 @@ class ClusterStateMachine : public StateMachine {
   explicit ClusterStateMachine(ClusterOptions options);
 
   void on(Event& event, Instant now, Outbox& out) override;
+
+  // On the leader: whether the job is asked to stop, or a node waits for AdmitNodes. Any thread may
+  // read it.
+  const std::atomic<bool>& wants_pause() const { return wants_pause_; }
 
   // The following may be called from the node's event loop, between two events.
 
@@ -96,6 +101,7 @@ class ClusterStateMachine : public StateMachine {
   // progress log, even if this node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
   void link_to(NodeLink node) { node_ = std::move(node); }
+  void admit_only_on_request() { options_.admits_on_request = true; }
   // This is known only when the program has declared its tables. Call it before the first event.
   void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
   // Call this before the first event or, if ClusterOptions::state_machines is not 0, from
@@ -261,6 +267,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
   bool defers_departures_ = false;
+  std::atomic<bool> wants_pause_ = false;
   NodeLink node_;
   bool was_hung_ = false;  // it has asked to leave for that reason
   Duration stopping_;      // for how long the job has been stopping

@@ -145,7 +145,7 @@ void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {
 
 void ClusterStateMachine::end_with(JobOver outcome, Outbox& out) {
   phase_ = Phase::over;
-  node_.on_end(outcome, calls_.log());
+  node_.on_end(outcome);
   calls_.on_job_over(outcome.ok, out);
   out.notify(std::move(outcome));
 }

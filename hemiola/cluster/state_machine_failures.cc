@@ -138,6 +138,10 @@ std::string ClusterStateMachine::why_blocked(Instant now) const {
     return name_of(*lost_node) + " is lost and the membership store has not answered for " +
            text_of(now - *store_.unreachable_since());
   }
+  if (coordinates() && coordinator_->is_admitting() && store_.unreachable_since()) {
+    return "a node is being admitted and the membership store has not answered for " +
+           text_of(now - *store_.unreachable_since());
+  }
   return link_monitor_.why_cut_off(now);
 }
 

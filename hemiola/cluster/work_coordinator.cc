@@ -97,7 +97,7 @@ std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_plan(
 
 std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_want_block(const WantBlock& want,
                                                                          Outbox& out) {
-  if (stopping_ || paused_) {
+  if ((stopping_ && want.may_stop) || paused_) {
     refuse_block(want, out);
     return {};
   }
@@ -129,7 +129,10 @@ void WorkCoordinator::refuse_block(const WantBlock& want, Outbox& out) {
 
 void WorkCoordinator::stop(Outbox& out) {
   stopping_ = true;
-  for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) refuse_block(want, out);
+  std::erase_if(waiting_for_plan_, [&](const WantBlock& want) {
+    if (want.may_stop) refuse_block(want, out);
+    return want.may_stop;
+  });
 }
 
 void WorkCoordinator::on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {
@@ -159,8 +162,7 @@ void WorkCoordinator::announce_sum_if_due(Instant now, Outbox& out) {
   ReduceSum sum{total.round, total.blocks_withheld ? std::nullopt : total.closes, {}, stopping_};
   if (total.closes) paused_ = false;
   if (sum.closes && *sum.closes == log_.pass()) {
-    sum.totals = log_.close(std::move(total.values), elapsed(now).seconds(),
-                            std::move(total.restart_points));
+    sum.totals = log_.close(std::move(total.values), elapsed(now).seconds());
   } else {
     sum.totals.reduced = std::move(total.values);
   }

@@ -89,8 +89,8 @@ void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
   }
   pending_.push_back({&call, now});
   const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
-  const WantBlock want{call.worker, call.pass,       call.seed,      blocks,
-                       plan_hash_,  call.unfinished, call.max_blocks};
+  const WantBlock want{call.worker, call.pass,       call.seed,       blocks,
+                       plan_hash_,  call.unfinished, call.max_blocks, call.may_stop};
   out.send(leader(), Kind::want_block, want.encode());
 }
 
@@ -108,7 +108,7 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
                          call.plan->in_order, log_at_start_)};
   }
   if (share.next < share.blocks.size()) {
-    call.blocks_withheld = job_is_stopping;
+    call.blocks_withheld = job_is_stopping && call.may_stop;
     if (!call.blocks_withheld) call.blocks = {share.blocks[share.next++]};
     unfinished_blocks_.insert(call.blocks.begin(), call.blocks.end());
   }
@@ -118,8 +118,7 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
 ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
   if (call.closes) report_done(*call.closes, call.done, false, out);
   pending_.push_back({&call, now});
-  ReducePart part{call.worker, call.round, call.closes, call.values, call.blocks_withheld, {}};
-  if (call.closes && call.worker == WorkerId{0}) part.restart_points = call.restart_points;
+  ReducePart part{call.worker, call.round, call.closes, call.values, call.blocks_withheld};
   part.block_reports = std::exchange(block_reports_, 0);
   return part;
 }
@@ -195,6 +194,8 @@ std::string WorkerCalls::describe_wait(const ClusterCall& call,
       subject = "permission to exit";
       break;
     case ClusterOp::begin:
+    case ClusterOp::set_position:
+    case ClusterOp::admit:
     case ClusterOp::defer_rebalancing:
     case ClusterOp::stop:
     case ClusterOp::fail:

@@ -1,39 +1,45 @@
-// The public calls of ExactSteps, which forward to a runtime::StepLoops.
+// The public calls of ExactSteps, which forward to the parts of a runtime::Worker.
 #include "hemiola/exact_steps.h"
 
 #include <memory>
 #include <utility>
 
-#include "hemiola/runtime/step_loops.h"
+#include "hemiola/runtime/worker.h"
 
 namespace hemiola {
 
 Loop<uint64_t> ExactSteps::steps(uint64_t count, std::string data) {
-  const auto cursor = std::make_shared<runtime::StepLoops::Cursor>();
+  const auto begun = std::make_shared<bool>();  // its address is the loop's handle
   return Loop<uint64_t>(
-      [loops = loops_, cursor, count, data = std::move(data), begun = false]() mutable {
-        return std::exchange(begun, true) ? loops->next_step(*cursor)
-                                          : loops->first_step(*cursor, count, data);
+      [&loop = worker_->steps, begun, count, data = std::move(data)] {
+        return std::exchange(*begun, true) ? loop.next(begun.get())
+                                           : loop.first(begun.get(), count, data);
       },
-      [loops = loops_, cursor] { loops->leave_steps(*cursor); });
+      [&loop = worker_->steps, begun] { loop.leave(begun.get()); });
 }
 
 Loop<uint32_t> ExactSteps::micro_batches(uint32_t count) {
-  return Loop<uint32_t>([loops = loops_, count, begun = false]() mutable {
-    return std::exchange(begun, true) ? loops->next_micro_batch() : loops->first_micro_batch(count);
+  return Loop<uint32_t>([&worker = *worker_, count, begun = false]() mutable {
+    if (std::exchange(begun, true)) return worker.micro_batches.next();
+    worker.steps.before_micro_batches();
+    return worker.micro_batches.first(count);
   });
 }
 
 bool ExactSteps::contribute(const Contribution& contribution) {
-  return loops_->contribute(contribution);
+  return worker_->micro_batches.contribute(contribution);
 }
 
-std::span<float> ExactSteps::result(size_t tensor) const { return loops_->result(tensor); }
-const StepTotals& ExactSteps::totals() const { return loops_->totals(); }
-std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const { return loops_->upcoming(); }
-bool ExactSteps::is_local() const { return loops_->is_local(); }
-uint64_t ExactSteps::steps_done() const { return loops_->steps_done(); }
-uint32_t ExactSteps::loop_number() const { return loops_->loop_number(); }
-bool ExactSteps::is_up_to_date() const { return loops_->is_up_to_date(); }
+std::span<float> ExactSteps::result(size_t tensor) const {
+  if (worker_->program.micro_batches() > 0) worker_->operations.require_outside_loops("result()");
+  return worker_->program.result(tensor);
+}
+const StepTotals& ExactSteps::totals() const { return worker_->program.last_step().totals; }
+std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const {
+  return worker_->micro_batches.upcoming();
+}
+bool ExactSteps::is_local() const { return worker_->program.is_local(); }
+uint64_t ExactSteps::steps_done() const { return worker_->program.steps_done(); }
+uint32_t ExactSteps::loop_number() const { return std::max(worker_->steps.loops_begun(), 1u) - 1; }
 
 }  // namespace hemiola

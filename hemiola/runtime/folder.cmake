@@ -2,5 +2,5 @@ hemiola_folder(runtime launch config storage events record transfer net sim clus
                steps core)
 
 # Its loops go over the keys and rows of every pull and push.
-set_source_files_properties(hemiola/runtime/rows/row_copies.cc
+set_source_files_properties(hemiola/runtime/rows/row_access.cc
   PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -O3)

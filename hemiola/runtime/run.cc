@@ -7,13 +7,15 @@
 #include <utility>
 
 #include "hemiola/runtime/files/run_report.h"
+#include "hemiola/runtime/loops/grid.h"
 #include "hemiola/runtime/node/real_node.h"
+#include "hemiola/runtime/rows/owned_keys.h"
 #include "hemiola/runtime/worker.h"
 
 namespace hemiola {
 namespace {
 
-using TablePart = runtime::RowCopies::Part;
+using runtime::TablePart;
 
 std::vector<TablePart> parts_of(const std::vector<TableKeys>& reads) {
   std::vector<TablePart> parts;
@@ -26,14 +28,6 @@ std::vector<TablePart> parts_of(const std::vector<TableUpdates>& pushes) {
   for (const auto& [table, keys, updates] : pushes)
     parts.push_back({table.id(), keys.all, updates});
   return parts;
-}
-
-// Registers the optimizer's learning rate and count of pushes as program state, so that a process
-// that resumes the run or replaces another process continues with the leader's values.
-void register_optimizer(Run& run, runtime::Worker& worker, TableId table) {
-  const TableSpec& spec = worker.declared.table(table).spec;
-  if (spec.optimizer.adds()) return;
-  run.state("optimizer of " + spec.name, worker.rows.progress_of(table));
 }
 
 }  // namespace
@@ -51,31 +45,48 @@ Init values(std::vector<float> row_after_row) {
 }
 
 Pulled Table::pull(const Keys& keys) const {
-  return std::move(rows_->pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::pull)[0]);
+  return std::move(
+      worker_->model.reads.pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::pull)[0]);
 }
 void Table::pull_into(const Keys& keys, std::span<float> rows) const {
-  rows_->pull_into(id_, keys.all, rows);
+  worker_->model.reads.pull_into(id_, keys.all, rows);
 }
 Pulled Table::lookup(const Keys& keys) const {
-  return std::move(rows_->pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::lookup)[0]);
+  return std::move(
+      worker_->model.reads.pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::lookup)[0]);
 }
-Edited Table::edit(const Keys& keys) const { return rows_->edit(id_, keys); }
+Edited Table::edit(const Keys& keys) const {
+  worker_->boundaries.before_write();
+  return worker_->model.reads.edit(id_, keys);
+}
 void Table::push(const Keys& keys, std::span<const float> updates) const {
-  rows_->push(std::array{TablePart{id_, keys.all, updates}});
+  worker_->boundaries.before_write();
+  worker_->model.pushes.push(std::array{TablePart{id_, keys.all, updates}});
 }
 void Table::push(const Keys& keys, std::initializer_list<float> updates) const {
   push(keys, std::span(updates));
 }
-void Table::set_learning_rate(double rate) const { rows_->set_learning_rate(id_, rate); }
-void Table::prefetch(const Keys& keys, uint32_t steps) const {
-  rows_->prefetch(std::array{TablePart{id_, keys.all}}, steps);
+void Table::set_learning_rate(double rate) const {
+  worker_->model.optimizers.set_learning_rate(id_, rate);
 }
-std::vector<float> Table::values() const { return rows_->values(id_); }
+void Table::prefetch(const Keys& keys, uint32_t steps) const {
+  worker_->model.reads.prefetch(std::array{TablePart{id_, keys.all}}, steps);
+}
+std::vector<float> Table::values() const { return worker_->model.reads.values(id_); }
 
-std::vector<int64_t> KeySampler::draw(uint32_t count) const { return rows_->draw(id_, count); }
+std::vector<int64_t> KeySampler::draw(uint32_t count) const {
+  std::vector<Key> keys(count);
+  worker_->slot.until_done([&](runtime::WorkerGeneration& generation) {
+    Parameters& parameters = generation.state->training();
+    if (count > 0) parameters.sample(parameters.prepare_sample(id_, count, 0, 1), keys);
+  });
+  std::vector<int64_t> drawn;
+  for (const Key key : keys) drawn.push_back(static_cast<int64_t>(key.value));
+  return drawn;
+}
 
 PartitionRows Block::partition(const Table& table) const {
-  return loops_.partition(*this, table.id());
+  return grid_.partition(*this, table.id());
 }
 
 Run::Run(runtime::Worker& worker) : worker_(worker) {}
@@ -93,25 +104,24 @@ Run::~Run() {
 }
 
 Table Run::table(const std::string& name, const TableShape& shape) {
-  const bool has_registered_expiry = worker_.declared.expires_rows();
   const TableId id = worker_.declared.add_table(name, shape);
-  if (shape.expire_after > 0 && !has_registered_expiry)
-    state("steps for expire_after", worker_.expiry.progress);
-  register_optimizer(*this, worker_, id);
-  return {worker_.rows, id};
+  worker_.model.optimizers.add_table(id, worker_.variables);
+  return {worker_, id};
 }
 Table Run::table(TableSpec spec, TableDetails details) {
   const TableId id = worker_.declared.add_table(std::move(spec), std::move(details));
-  register_optimizer(*this, worker_, id);
-  return {worker_.rows, id};
+  worker_.model.optimizers.add_table(id, worker_.variables);
+  return {worker_, id};
 }
 void Run::replica(const std::string& name, std::span<float> values, size_t statistics) {
   const auto table_to_train = worker_.declared.add_replica(name, values, statistics);
-  if (table_to_train) worker_.rows.add_replica(*table_to_train, values, statistics);
+  if (table_to_train) worker_.model.mirrored.add(*table_to_train, values, statistics);
 }
 
 ExactSteps Run::exact_steps(ExactModel model) {
-  return ExactSteps(worker_.add_exact_steps(std::move(model)));
+  worker_.declared.add_exact_steps(model);
+  worker_.program.declare(std::move(model));
+  return ExactSteps(worker_);
 }
 
 KeySampler Run::sampler(const Table& table, std::vector<float> weights) {
@@ -122,7 +132,7 @@ KeySampler Run::sampler(const Table& table, std::vector<float> weights) {
   return sampler(std::move(spec));
 }
 KeySampler Run::sampler(SamplerSpec spec) {
-  return {worker_.rows, worker_.declared.add_sampler(std::move(spec))};
+  return {worker_, worker_.declared.add_sampler(std::move(spec))};
 }
 
 void Run::hook(Hook::When when, uint32_t rounds,
@@ -133,53 +143,54 @@ void Run::describe(Description description) { worker_.declared.describe(std::mov
 
 void Run::state(const std::string& name, std::function<std::string()> save,
                 std::function<void(std::string_view)> load) {
-  worker_.loops.add_variable(name, {std::move(save), std::move(load)});
+  if (worker_.position.here().epoch || worker_.steps.loops_begun() > 0) {
+    throw Error(
+        fmt::format("state `{}` is registered too late: do it before the training loop", name));
+  }
+  worker_.variables.add(name, {std::move(save), std::move(load)});
 }
 
 void Run::state_in_place(const std::string& name, std::span<std::byte> bytes) {
-  const auto save = [bytes] {
-    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  };
-  state(name, save, [name, bytes](std::string_view saved) {
-    if (saved.size() != bytes.size()) {
-      throw Error(
-          fmt::format("state `{}` has {} bytes, but {} in the checkpoint; resume with the "
-                      "program that wrote it",
-                      name, bytes.size(), saved.size()));
-    }
-    std::memcpy(bytes.data(), saved.data(), bytes.size());
-  });
+  const auto variable = runtime::Variables::in_place(name, bytes);
+  state(name, variable.save, variable.load);
 }
 
 std::vector<Pulled> Run::pull(const std::vector<TableKeys>& parts) {
-  return worker_.rows.pull(parts_of(parts), table::ReadKind::pull);
+  return worker_.model.reads.pull(parts_of(parts), table::ReadKind::pull);
 }
 std::vector<Pulled> Run::lookup(const std::vector<TableKeys>& parts) {
-  return worker_.rows.pull(parts_of(parts), table::ReadKind::lookup);
+  return worker_.model.reads.pull(parts_of(parts), table::ReadKind::lookup);
 }
-void Run::push(const std::vector<TableUpdates>& parts) { worker_.rows.push(parts_of(parts)); }
+void Run::push(const std::vector<TableUpdates>& parts) {
+  worker_.boundaries.before_write();
+  worker_.model.pushes.push(parts_of(parts));
+}
 void Run::prefetch(const std::vector<TableKeys>& parts, uint32_t steps) {
-  worker_.rows.prefetch(parts_of(parts), steps);
+  worker_.model.reads.prefetch(parts_of(parts), steps);
 }
 
 Loop<int> Run::epochs(int count) {
-  runtime::RestartableLoops& loops = worker_.loops;
+  const auto has_begun = std::make_shared<bool>();
   return Loop<int>(
-      [&loops, count, begun = false]() mutable {
-        return std::exchange(begun, true) ? loops.next_epoch() : loops.first_epoch(count);
+      [&worker = worker_, count, has_begun] {
+        worker.steps.leave();
+        if (*has_begun) return worker.epochs.next();
+        const auto first = worker.epochs.first(static_cast<uint32_t>(std::max(count, 0)));
+        *has_begun = true;
+        return first;
       },
-      [&loops] { loops.leave_epochs(); });
-}
-
-void Run::commit(std::string_view name, const char* file, int line) {
-  worker_.loops.commit(name.empty() ? fmt::format("{}:{}", file, line) : std::string(name));
+      [&worker = worker_, has_begun] {
+        if (!*has_begun || !worker.position.epoch()) return;
+        worker.steps.leave();
+        worker.epochs.leave();
+      });
 }
 
 Loop<Examples> Run::blocks(size_t count, size_t size, Purpose purpose, std::string data) {
   return Loop<Examples>([&blocks = worker_.blocks, count, size, purpose, data = std::move(data),
                          begun = false]() mutable {
-    if (!std::exchange(begun, true)) blocks.open_examples(count, size, purpose, data);
-    return blocks.next_examples();
+    return std::exchange(begun, true) ? blocks.next_examples(count, size)
+                                      : blocks.first_examples(count, size, purpose, data);
   });
 }
 
@@ -190,26 +201,7 @@ Totals Run::for_each_block(const BlockPlan& plan, const std::function<void(Block
 
 BlockPlan Run::grid(const Table& rows, const Table& columns,
                     std::span<const uint32_t> examples) const {
-  const auto& row_partitions = worker_.declared.table(rows.id()).details.partitions;
-  const auto& column_partitions = worker_.declared.table(columns.id()).details.partitions;
-  if (rows.id().value != 0 || columns.id().value != 1 || row_partitions.size() != 1 ||
-      column_partitions.size() != 1) {
-    throw Error(
-        "grid() must be given the first two declared tables, in order, and both need `partitions`");
-  }
-  const uint32_t height = row_partitions[0].count, width = column_partitions[0].count;
-  if (examples.size() != size_t{height} * width) {
-    throw Error(
-        fmt::format("a grid of {} by {} partitions needs {} example counts, one per block, not {}",
-                    height, width, size_t{height} * width, examples.size()));
-  }
-  BlockPlan plan;
-  for (uint32_t b = 0; b < examples.size(); ++b) {
-    plan.blocks.push_back({examples[b], b / width, height + b % width});
-  }
-  // Moving a partition costs about as much as four examples for each of its rows.
-  plan.min_examples_to_move = 4 * row_partitions[0].rows_in(0);
-  return plan;
+  return plan_grid(worker_.declared, rows.id(), columns.id(), examples);
 }
 
 void Run::add(double value, size_t which) { worker_.blocks.add(value, which); }
@@ -217,40 +209,44 @@ const Totals& Run::totals() const { return worker_.blocks.totals(); }
 void Run::step(size_t examples) { worker_.blocks.step(examples); }
 
 std::vector<Metric> Run::evaluate(const Evaluation& evaluation) {
-  return worker_.blocks.evaluate(evaluation);
+  std::vector<Metric> metrics = worker_.blocks.evaluate(evaluation);
+  worker_.results.note_evaluation();
+  return metrics;
 }
 double Run::sum(double value) { return sum(std::vector{value})[0]; }
 std::vector<double> Run::sum(std::vector<double> values) {
-  return worker_.operations.run({.name = fmt::format("sum() of {}", values.size()),
-                                 .values = std::move(values),
-                                 .averages = !worker_.steps});
+  return worker_.collective({.name = fmt::format("sum() of {}", values.size()),
+                             .values = std::move(values),
+                             .averages = !worker_.program.exists()});
 }
-void Run::barrier() { worker_.operations.run({"barrier()"}); }
+void Run::barrier() { worker_.collective({"barrier()"}); }
 
 uint64_t Run::count_rows(const Table& table) {
   runtime::Operations::Call call{
       "count_rows()", fmt::format(" of table {}", table.id().value + 1), {0}};
   call.work = [&](runtime::WorkerGeneration& generation) {
-    call.values = {static_cast<double>(worker_.rows.count_owned_keys(generation, table.id()))};
+    call.values = {static_cast<double>(runtime::count_owned_keys(
+        generation, table.id(), worker_.declared.table(table.id()).spec))};
   };
-  return static_cast<uint64_t>(worker_.operations.run(call)[0]);
+  return static_cast<uint64_t>(worker_.collective(call)[0]);
 }
 
 std::vector<int64_t> Run::owned_keys(const Table& table) {
   std::vector<int64_t> keys;
-  worker_.operations.run({.name = "owned_keys()",
-                          .arguments = fmt::format(" of table {}", table.id().value + 1),
-                          .work =
-                              [&](runtime::WorkerGeneration& generation) {
-                                keys = worker_.rows.owned_keys(generation, table.id());
-                              },
-                          // A run that resumed after this operation would get no keys.
-                          .may_stop = false});
+  worker_.collective({.name = "owned_keys()",
+                      .arguments = fmt::format(" of table {}", table.id().value + 1),
+                      .work = [&](runtime::WorkerGeneration& generation) {
+                        keys = runtime::owned_keys(generation, table.id(),
+                                                   worker_.declared.table(table.id()).spec);
+                      }});
   return keys;
 }
 
 void Run::once(const std::function<void()>& action) { worker_.once(action); }
-void Run::checkpoint() { worker_.checkpoint(); }
+void Run::checkpoint() {
+  worker_.boundaries.before_collective("checkpoint()");
+  if (!worker_.position.target()) worker_.boundaries.request_checkpoint();
+}
 void Run::save() { worker_.save(); }
 
 Result Run::finish() {
@@ -264,14 +260,14 @@ void Run::fail(const std::exception& error) {
   if (node_) node_->wait_until_over();
 }
 
-void Run::log(const std::vector<Metric>& metrics) { worker_.loops.log(metrics); }
+void Run::log(const std::vector<Metric>& metrics) { worker_.epochs.log(metrics); }
 void Run::plot(const std::vector<Metric>& metrics) {
   worker_.slot.try_once([&](runtime::WorkerGeneration& generation) {
     runtime::RunReport* report = generation.report();
-    if (report && !generation.catching_up()) report->plot(metrics);
+    if (report && !worker_.position.target()) report->plot(metrics);
   });
 }
-std::span<const EpochRecord> Run::history() const { return worker_.position.records; }
+std::span<const EpochRecord> Run::history() const { return worker_.records.all(); }
 EventStream& Run::events() { return *worker_.setup.events; }
 
 bool Run::averages() const { return worker_.setup.settings.averages(); }
@@ -286,6 +282,10 @@ int Run::planned_workers() {
 }
 bool Run::is_leader() {
   return worker_.query_generation([](auto& generation) { return generation.is_leader(); });
+}
+bool Run::has_state() {
+  worker_.slot.start();
+  return !worker_.position.target();
 }
 double Run::now() {
   return worker_.query_generation(

@@ -212,7 +212,6 @@ class Simulator {
         setup_, work_,
         SimulatedNode::Options{
             .cluster = std::move(cluster),
-            .leave = [this, id] { world_->inject(sim::leave(world_->now(), id)); },
             .counters =
                 [this, id] {
                   const sim::NodeCounters& counters = world_->counters(id);

@@ -64,42 +64,34 @@ void Meeting::request_transfer(NodeId donor, Outbox& out) {
 // first step that node always wins, because it may be the only one that has loaded pretrained
 // weights.
 std::optional<NodeId> Meeting::elect_model() const {
-  const auto is_established = [](const std::optional<ModelHash>& hash) {
-    return hash && hash->purpose != HashPurpose::new_process;
-  };
-  const bool all_are_new = std::ranges::none_of(hashes_, is_established);
   std::vector<NodeId> candidates;
   std::map<uint64_t, size_t> votes;
   for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
     const auto& hash = hashes_[node.value];
     if (!hash) continue;
-    if (all_are_new || is_established(hash)) candidates.push_back(node);
-    ++votes[hash->value];
+    candidates.push_back(node);
+    ++votes[*hash];
   }
   if (candidates.empty()) return std::nullopt;
   if (position_->steps_done == 0) return candidates.front();
-  return std::ranges::max(candidates, {},
-                          [&](NodeId node) { return votes[hashes_[node.value]->value]; });
+  return std::ranges::max(candidates, {}, [&](NodeId node) { return votes[*hashes_[node.value]]; });
 }
 
 void Meeting::compare_models(Outbox& out) {
   const std::optional<NodeId> donor = elect_model();
   if (!donor) return;
-  std::optional<NodeId> drifted;
   for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
-    const auto& hash = hashes_[node.value];
-    if (!hash || hash->value == hashes_[donor->value]->value) continue;
-    if (hash->purpose != HashPurpose::reference) need_state_.insert(node);
-    if (hash->purpose == HashPurpose::drift_check && !drifted) drifted = node;
+    if (hashes_[node.value] && hashes_[node.value] != hashes_[donor->value])
+      need_state_.insert(node);
   }
   if (need_state_.empty()) return;
   // Before the first step, models differ simply because their initial values were random.
-  if (drifted && position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
+  if (position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
     out.log(Level::warning,
             fmt::format("after {} steps the model of node {} differs from that of node {} and is "
                         "replaced by it; machines with different processors or libraries round "
                         "differently, so this run is not bitwise reproducible",
-                        position_->steps_done, names_[drifted->value].value,
+                        position_->steps_done, names_[need_state_.begin()->value].value,
                         names_[donor->value].value));
   }
   request_transfer(*donor, out);

@@ -8,7 +8,7 @@
 // - A process without a model receives the state of the first program to arrive, and loads it when
 //   it reaches the same position. The job cannot get past that position without it.
 // - If the programs announce hashes of their models, all nodes get the most common model, or that
-//   of the first node before the first step. HashPurpose describes the exceptions.
+//   of the first node before the first step.
 //
 // At a step, a program that has sent no hash and need not send its state proceeds at once, so it
 // does not wait for a slow node's optimizer update. Otherwise a program waits for all others.
@@ -63,8 +63,8 @@ class Meeting {
   // At the current position.
   std::optional<Arrival> position_;
   NodeId most_senior_;
-  std::vector<std::optional<ModelHash>> hashes_;  // of the nodes' models, by rank
-  std::vector<NodeId> waiting_;                   // they have arrived, and may not proceed yet
+  std::vector<std::optional<uint64_t>> hashes_;  // of the nodes' models, by rank
+  std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
   size_t released_ = 0;
   bool has_compared_ = false;
   bool wants_pause_ = false;

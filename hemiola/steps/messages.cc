@@ -45,20 +45,14 @@ StepStatus StepStatus::read(Reader& in) {
           in.get<LocalPlanning>()};
 }
 
-// Stands in the place of the HashPurpose if an arrival has no hash.
-constexpr uint8_t kNoModelHash = static_cast<uint8_t>(HashPurpose::reference) + 1;
-
 void Arrival::write(Writer& out) const {
   out.put(operations_done).put(steps_done).put(micro_batches);
-  out.put(model_hash ? static_cast<uint8_t>(model_hash->purpose) : kNoModelHash);
-  out.put(model_hash.value_or(ModelHash{}).value).put(wants_pause).put_text(loop);
+  out.put(model_hash.has_value()).put(model_hash.value_or(0)).put(wants_pause).put_text(loop);
 }
 Arrival Arrival::read(Reader& in) {
   Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
-  const auto purpose = in.get<uint8_t>();
-  const auto hash = in.get<uint64_t>();
-  if (purpose > kNoModelHash) in.fail();
-  if (purpose < kNoModelHash) arrival.model_hash = {hash, static_cast<HashPurpose>(purpose)};
+  const auto has_hash = in.get<bool>();
+  if (const auto hash = in.get<uint64_t>(); has_hash) arrival.model_hash = hash;
   arrival.wants_pause = in.get<bool>();
   arrival.loop = in.get_text();
   return arrival;

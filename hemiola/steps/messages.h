@@ -69,23 +69,6 @@ struct StepStatus {
   static StepStatus read(Reader& in);
 };
 
-enum class HashPurpose : uint8_t {
-  // To find nodes that have drifted apart. The hash counts as a vote for the right model, and the
-  // program gets another model if it is outvoted.
-  drift_check,
-  // The process has joined the job and has not completed a step yet. It gets the others' model if
-  // its own differs, and its vote counts only for a model that an older process has too.
-  new_process,
-  // For comparison with new processes. The hash counts as a vote, but the program keeps its model,
-  // because the models may differ on purpose between two steps.
-  reference,
-};
-
-struct ModelHash {
-  uint64_t value = 0;
-  HashPurpose purpose = HashPurpose::drift_check;
-};
-
 // Kind::arrival, node -> leader: the node's program has reached a step or a collective operation.
 struct Arrival {
   // The next three members are the position in the program, which must be equal on all nodes.
@@ -93,8 +76,8 @@ struct Arrival {
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
-  std::optional<ModelHash> model_hash = {};  // if the nodes check here that their models agree
-  bool wants_pause = false;                  // asks the leader to set StepOutcome::pause
+  std::optional<uint64_t> model_hash = {};  // if the nodes check here that their models agree
+  bool wants_pause = false;                 // asks the leader to set StepOutcome::pause
   // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.
   std::string loop = {};
 

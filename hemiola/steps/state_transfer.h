@@ -21,7 +21,6 @@ namespace hemiola::steps {
 struct Snapshot {
   Bytes state;
   std::string note;  // an encoding of the point in the training loop at which the state was saved
-  bool is_checkpoint = false;
 };
 
 class StateSender {

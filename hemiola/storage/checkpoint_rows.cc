@@ -20,16 +20,6 @@ bool is_ancestor_of(const Manifest& old, const Manifest& newer) {
   const ProgressLog& b = *newer.progress_log;
   if (old.sequence > newer.sequence || a.pass() > b.pass()) return false;
   if (a.pass() == b.pass() && a.last_pass_ended() != b.last_pass_ended()) return false;
-  for (const auto& [pass, x] : a.totals()) {
-    const PassTotals* y = b.totals(pass);
-    if (y && (x.blocks != y->blocks || x.reduced != y->reduced || x.ended != y->ended))
-      return false;
-  }
-  for (const auto& [loop, point] : a.restart_points()) {
-    const auto later = b.restart_points().find(loop);
-    if (later == b.restart_points().end()) return false;
-    if (!later->second.records.starts_with(point.records)) return false;
-  }
   for (size_t i = 0; i < old.epochs.size() && i < newer.epochs.size(); ++i) {
     const EpochRecord& x = old.epochs[i];
     const EpochRecord& y = newer.epochs[i];

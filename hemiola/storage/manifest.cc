@@ -78,11 +78,6 @@ void fields(F& f, EpochRecord& v) {
 }
 
 template <class F>
-void fields(F& f, PassTotals& v) {
-  f("blocks", v.blocks), f("reduced", v.reduced), f("ended", v.ended);
-}
-
-template <class F>
 void fields(F& f, BlockDone& v) {
   f("block", v.block), f("values", v.values);
 }
@@ -101,7 +96,7 @@ void hex_field(F& f, const char* key, std::string& bytes) {
     digits += kDigits[static_cast<unsigned char>(c) / 16];
     digits += kDigits[static_cast<unsigned char>(c) % 16];
   }
-  f(key, digits);
+  f.maybe(key, digits, true);
   if constexpr (F::kReads) {
     if (digits.size() % 2 != 0 || digits.find_first_not_of(kDigits) != digits.npos) {
       f.fail("`" + std::string(key) + "` is not hexadecimal");
@@ -111,23 +106,6 @@ void hex_field(F& f, const char* key, std::string& bytes) {
       bytes += static_cast<char>(16 * kDigits.find(digits[i]) + kDigits.find(digits[i + 1]));
     }
   }
-}
-
-template <class F>
-void fields(F& f, RestartPoint& v) {
-  f("loop", v.loop), f("pass", v.pass);
-  hex_field(f, "state", v.state);
-  hex_field(f, "records", v.records);
-}
-
-struct NumberedTotals {
-  uint32_t pass = 0;
-  PassTotals totals;
-};
-
-template <class F>
-void fields(F& f, NumberedTotals& v) {
-  f("pass", v.pass), fields(f, v.totals);
 }
 
 template <class F>
@@ -151,22 +129,11 @@ template <class F>
 void fields(F& f, ProgressLog& v) {
   uint32_t pass = v.pass();
   double ended = v.last_pass_ended();
-  std::vector<NumberedTotals> passes;
-  for (const auto& [number, totals] : v.totals()) passes.push_back({number, totals});
-  std::vector<RestartPoint> points;
-  for (const auto& [loop, point] : v.restart_points()) points.push_back(point);
-  f("pass", pass), f("last_pass_ended", ended), f("passes", passes), f("restart_points", points);
+  std::string position = v.position();  // version 0.2 has none
+  f("pass", pass), f("last_pass_ended", ended), hex_field(f, "position", position);
   if constexpr (F::kReads) {
     if (!(ended >= 0 && ended < 1e9)) f.fail("`last_pass_ended` is not a valid time");
-    std::map<uint32_t, PassTotals> totals;
-    for (NumberedTotals& closed : passes) {
-      if (closed.pass >= pass) f.fail("`passes` has a pass that is not finished");
-      totals[closed.pass] = std::move(closed.totals);
-    }
-    for (const RestartPoint& point : points) {
-      if (point.pass > pass) f.fail("`restart_points` has a point after the current pass");
-    }
-    v = ProgressLog(pass, ended, std::move(totals), points);
+    v = ProgressLog(pass, ended, std::move(position));
   }
   current_pass_fields(f, v);
 }

@@ -22,7 +22,8 @@ enum class Purpose : uint8_t { training, evaluation };
 
 namespace runtime {
 class BlockLoops;
-}
+class Grid;
+}  // namespace runtime
 
 // A block of Run::blocks(): a range of consecutive example indices. Use it as
 // `for (size_t i : block)`, `block[0]` and `block.size()`.
@@ -46,7 +47,7 @@ class PartitionRows {
   float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
 
  private:
-  friend class runtime::BlockLoops;
+  friend class runtime::Grid;
 
   float* base_ = nullptr;
   size_t stride_ = 0;              // the floats from one row to the next
@@ -73,10 +74,10 @@ class Block {
 
  private:
   friend class runtime::BlockLoops;
-  Block(runtime::BlockLoops& loops, Parameters& parameters, const Work& work, double examples)
-      : loops_(loops), parameters_(parameters), work_(work), examples_(examples) {}
+  Block(const runtime::Grid& grid, Parameters& parameters, const Work& work, double examples)
+      : grid_(grid), parameters_(parameters), work_(work), examples_(examples) {}
 
-  runtime::BlockLoops& loops_;
+  const runtime::Grid& grid_;
   Parameters& parameters_;
   Work work_;
   double examples_;

@@ -135,8 +135,8 @@ struct Config {
   // from any thread, one call at a time, and must neither throw nor use the Run.
   EventListener listener = {};
 
-  // Ends the job gracefully, after writing a checkpoint and summary.json. The job stops at its next
-  // collective operation, or between two blocks or exact steps.
+  // Ends the job gracefully, after writing a checkpoint and summary.json. The job stops between two
+  // epochs, steps or blocks.
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};

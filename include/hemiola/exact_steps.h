@@ -19,9 +19,6 @@
 // A contribution must depend only on the model and on the numbers of its epoch, step and
 // micro-batch, because any worker may compute it again. Exactly one of these computations counts.
 //
-// A process that catches up (run.h) may first go through the job's previous step, with no
-// micro-batches and gradients of zero. ExactModel::load then overwrites its model.
-//
 // Under an averaging scheme the same loops take local steps. While is_local() is true, a worker
 // updates its model with the gradient of its own micro-batches (it may get none) instead of
 // result(). Every worker still goes through every step. All models become their mean at the end of
@@ -43,7 +40,7 @@
 namespace hemiola {
 
 namespace runtime {
-class StepLoops;
+class Worker;
 }
 
 // A tensor of floats to which micro-batches contribute, such as the gradient of one parameter.
@@ -133,9 +130,9 @@ struct UpcomingMicroBatch {
 // A worker's handle on the exact steps of its job. Run::exact_steps() makes it.
 class ExactSteps {
  public:
-  explicit ExactSteps(runtime::StepLoops& loops) : loops_(&loops) {}
+  explicit ExactSteps(runtime::Worker& worker) : worker_(&worker) {}
 
-  // Loops over the steps 0 to count - 1. A process that is catching up starts at the job's current
+  // Loops over the steps 0 to count - 1. A new process starts at the job's current
   // step. The loop may be used inside or outside of Run::epochs(), and its body may call collective
   // operations. All workers may leave it together with `break`. Between two steps the job may write
   // a checkpoint, or stop if it has been asked to from outside.
@@ -166,12 +163,9 @@ class ExactSteps {
   // The number of loops over steps() that the job has begun before the current one. It is the same
   // in all workers, so it can seed the order of the data.
   uint32_t loop_number() const;
-  // False in a process that is catching up, until its state has been loaded. Until then its
-  // computations have no effect, so it may skip them, and should neither print nor write files.
-  bool is_up_to_date() const;
 
  private:
-  runtime::StepLoops* loops_;
+  runtime::Worker* worker_;
 };
 
 }  // namespace hemiola

@@ -22,11 +22,9 @@
 // count_rows(), owned_keys(), checkpoint(), save() and finish(). All workers must call them in the
 // same order, and after each of them all workers see the same values in the tables.
 //
-// A replacement or resumed process starts the program from the top and *catches up*. At epochs() or
-// commit(), its state() variables are restored, and it jumps to the current iteration. Collective
-// operations that the job has completed return their recorded results at once, and pushes on the
-// way to them are ignored. Everything that must outlive an iteration therefore belongs in a table,
-// a replica() or state().
+// A process that joins or resumes runs the program from the top, skips finished work, and loads a
+// snapshot of the tables, the replicas and the state() variables. The contract is in
+// docs/concepts/joining-and-resuming.md.
 //
 // Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
 #pragma once
@@ -112,7 +110,7 @@ class Run {
   // Describes the model and the data for checkpoints and reports (description.h).
   void describe(Description description);
 
-  // Registers a variable that outlives an iteration of epochs() or commit(). It must have the same
+  // Registers a variable that outlives an epoch or a step. It must have the same
   // value in all workers, is part of every checkpoint, and must live until finish().
   template <class T>
   requires std::is_trivially_copyable_v<T>
@@ -132,27 +130,18 @@ class Run {
   void push(const std::vector<TableUpdates>& parts);
   void prefetch(const std::vector<TableKeys>& parts, uint32_t steps = 1);
 
-  // Loops in which a replacement or resumed process can continue at the current iteration.
-
-  // Yields the epochs 0 to count - 1; a replacement or resumed process starts at the job's current
-  // epoch. The end of an epoch is a collective operation: it reports the epoch's metrics, and
-  // writes a checkpoint if one is due. All workers may leave the loop together with `break`.
-  Loop<int> epochs(int count);
-  // Makes a loop that does not use epochs() restartable. Register its counter with state(), and
-  // call this first in every iteration. It takes a snapshot of the registered variables and sends
-  // no message. In a replacement or resumed process, the first call restores the snapshot of the
-  // last iteration in which the job has completed a collective operation.
-  //
-  // A new loop begins whenever the call comes from another line of the source than the previous
-  // call. If several loops share that line, give each a `name`. Leave the last two arguments out.
-  void commit(std::string_view name = {}, const char* file = __builtin_FILE(),
-              int line = __builtin_LINE());
+  // The run's one outer loop. It yields the epochs 0 to count - 1, or those from the job's current
+  // one on. The end of an epoch is a collective operation. All workers may leave together with
+  // `break`.
+  static constexpr int kEndless = INT32_MAX;
+  Loop<int> epochs(int count = kEndless);
 
   // Loops over blocks.
 
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
-  // more blocks. The loop must not be left early. `purpose` only decides how the report counts the
-  // time. Workers compare `count`, `size` and `data`, a short description such as "shuffled".
+  // more blocks. The loop must not be left early. An evaluation of a replica is not
+  // interrupted by checkpoints, joins or stops. Workers compare `count`, `size` and `data`, a short
+  // description such as "shuffled".
   Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training,
                         std::string data = {});
   // Calls `body` for this worker's share of the blocks, with zero-copy access to the rows. A
@@ -195,15 +184,14 @@ class Run {
   void barrier();
   // The number of rows of a table. For a sparse table, this counts the rows that are stored.
   uint64_t count_rows(const Table& table);
-  // Returns this worker's share of the keys of all rows; in a sparse table, its node owns them. A
-  // process that is catching up gets no keys, and those of a failed worker are not given to
-  // another. An export by these keys can thus miss rows, unlike the model that finish() saves.
+  // Returns this worker's share of the keys of all rows; in a sparse table, its node owns them.
+  // Those of a failed worker are not given to another. An export by these keys can thus miss rows,
+  // unlike the model that finish() saves.
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   // It is also repeated, for up to cluster.patience_s, while it throws ErrorCode::disk_full.
   void once(const std::function<void()>& action);
-  // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every). If
-  // that setting is "none", it only warns.
+  // Asks for a checkpoint before the next epoch, step or block, in addition to the periodic ones.
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
   // model, so calling it after each improvement keeps the best. If writing fails, or a node's
@@ -248,6 +236,8 @@ class Run {
   int planned_workers();
   // Whether this is the first worker of the current leader. That can change after a failure.
   bool is_leader();
+  // For adapters of frameworks: false while a new process is on its way to the job's position.
+  bool has_state();
   // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
   double now();
   // In simulate(), charges virtual seconds in addition to Simulation::ns_per_example. In a real run

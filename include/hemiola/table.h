@@ -26,8 +26,9 @@
 namespace hemiola {
 
 namespace runtime {
-class RowCopies;
-}
+class TableReads;
+class Worker;
+}  // namespace runtime
 
 // The initial values of a table's rows. The default is zeros. Random values depend only on the
 // job's seed, the table and the row, so every node computes the same ones.
@@ -120,7 +121,7 @@ class RowsOf {
   size_t size() const { return size_; }
 
  private:
-  friend class runtime::RowCopies;
+  friend class runtime::TableReads;
 
   Float* values_ = nullptr;
   const uint32_t* places_ = nullptr;  // for each key, the index of its row in values_
@@ -166,9 +167,9 @@ class Table {
 
  private:
   friend class Run;
-  Table(runtime::RowCopies& rows, TableId id) : rows_(&rows), id_(id) {}
+  Table(runtime::Worker& worker, TableId id) : worker_(&worker), id_(id) {}
 
-  runtime::RowCopies* rows_;
+  runtime::Worker* worker_;
   TableId id_;
 };
 
@@ -194,9 +195,9 @@ class KeySampler {
 
  private:
   friend class Run;
-  KeySampler(runtime::RowCopies& rows, uint32_t id) : rows_(&rows), id_(id) {}
+  KeySampler(runtime::Worker& worker, uint32_t id) : worker_(&worker), id_(id) {}
 
-  runtime::RowCopies* rows_;
+  runtime::Worker* worker_;
   uint32_t id_;
 };
 

@@ -125,7 +125,6 @@ TrialRun::CoreAndMain TrialRun::create_process(NodeId node) {
   WatchedProcess& process = watch_.add_process(node);
   runtime::SimulatedNode::Options options{
       .cluster = cluster_options(process),
-      .leave = [this, node] { world_->inject(sim::leave(world_->now(), node)); },
       .attachment = {.flags = setup_.flags, .joins_later = process.instance > trial_.nodes}};
   if (trial_.has_large_tables()) options.attachment.large_bytes = 64;
   auto& simulated = simulated_nodes_.emplace_back(setup_, program_of(process), std::move(options));

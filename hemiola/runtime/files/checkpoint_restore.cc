@@ -24,6 +24,19 @@ std::string counted(uint64_t n, const std::string& what) {
   return std::to_string(n) + " " + what + (n == 1 ? "" : "s");
 }
 
+void require_position(const Manifest& manifest, const std::string& path) {
+  if (!manifest.progress_log->position().empty()) return;
+  const std::string& own_file = manifest.program_file.name;
+  throw Error(fmt::format("{} was written by Hemiola 0.2, whose checkpoints cannot be resumed; "
+                          "finish the run with that version, or {}",
+                          path,
+                          own_file.empty()
+                              ? "stop it there and start from its model with --resume RUN/model"
+                              : "load the weights in its " + own_file +
+                                    " before join() and start a new run"),
+              ErrorCode::incompatible);
+}
+
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
                                 const std::string& path) {
   const auto stored = checkpoint.program_state();
@@ -65,6 +78,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   Manifest& manifest = good.manifest;
   const Description& description = declared.description();
   const bool is_checkpoint = manifest.sequence > 0;
+  if (is_checkpoint) require_position(manifest, path);
   const bool other_data = manifest.data != description.data_digest;
   const ResumeChoice choice =
       description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};

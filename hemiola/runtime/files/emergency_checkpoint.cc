@@ -53,14 +53,19 @@ std::vector<SurvivorTable> survivor_tables_of(const ReplicaSet& replicas) {
   return held;
 }
 
-Manifest manifest_at(ProgressLog log, const NodeGeneration& generation, uint64_t examples) {
+Manifest manifest_at(ProgressLog log, const LastBoundary::Copy& boundary,
+                     const NodeGeneration& generation, uint64_t examples) {
   Manifest manifest = generation.checkpoints->base_manifest();
   manifest.nodes = generation.tables.place().nodes;
   manifest.workers = generation.tables.place().workers_per_node;
   manifest.examples = examples;
-  manifest.epochs = generation.archive->complete_at(log.pass());
+  const Position& position = boundary.position;
+  manifest.epochs.assign(position.records.begin(), position.records.end() - position.is_in_epoch());
+  log.set_position(encode_position(position));
+  const bool is_in_loop =
+      position.loop && !position.loop->has_ended() && boundary.pass == log.pass();
   // The last mean may lack the updates of blocks that are logged as done, so they are repeated.
-  if (generation.replicas) log.forget_done_blocks();
+  if (generation.replicas || !is_in_loop) log.forget_done_blocks();
   manifest.progress_log = std::move(log);
   return manifest;
 }
@@ -115,31 +120,31 @@ void write_state(const std::string& path, const ProgramState& state, Manifest& m
 }  // namespace
 
 void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
-                            const ProgressLog& log, const ProgramPosition& position,
-                            const std::function<ProgramState()>& state, EventStream& events) try {
-  if (log.pass() != position.pass) throw Error("this node's program lags behind the job");
+                            const PositionTracker& position, const EpochRecords& records,
+                            ProgramModel& model, EventStream& events) try {
   const std::string& folder = checkpoints.folder();
   make_folders(folder, disk());
   const auto lock = try_to_lock(folder);
-  if (has_checkpoint_of(position.counters.steps, folder, resumed)) return;
+  if (has_checkpoint_of(model.steps_done(), folder, resumed)) return;
 
-  const ProgramState program = state();
+  const ProgramState program = model.state_for_checkpoint();
   Manifest manifest = checkpoints.base_manifest();
   manifest.nodes = manifest.workers = 1;
-  manifest.progress_log = position.log_for_checkpoint(log);
-  manifest.progress_log->history().resumed_at = seconds(position.counters.last_pass_ended);
-  manifest.epochs.assign(position.complete_records().begin(), position.complete_records().end());
+  manifest.progress_log = ProgressLog(position.pass(), position.seconds(), position.encode());
+  manifest.progress_log->history().resumed_at = seconds(position.seconds());
+  manifest.epochs.assign(records.complete().begin(), records.complete().end());
   const std::string path = publish_checkpoint(
       folder, manifest, [&](const std::string& into) { write_state(into, program, manifest); });
   events.log(Level::warning, fmt::format("an emergency checkpoint after {} steps is in {}",
-                                         position.counters.steps, path));
+                                         model.steps_done(), path));
   events.emit(CheckpointSaved{path});
 } catch (const std::exception& error) {
   events.log(Level::warning, std::string("cannot write an emergency checkpoint: ") + error.what());
 }
 
-void EmergencyCheckpoints::write(BlockedJob blocked, const NodeGeneration& generation,
-                                 const Declarations& declared, EventStream& events) {
+void EmergencyCheckpoints::write(BlockedJob blocked, const LastBoundary::Copy& boundary,
+                                 const NodeGeneration& generation, const Declarations& declared,
+                                 EventStream& events) {
   const JobData data = declared.job_data();
   const Place& place = generation.tables.place();
   const std::string folder = generation.checkpoints->folder();
@@ -167,7 +172,7 @@ void EmergencyCheckpoints::write(BlockedJob blocked, const NodeGeneration& gener
     use = in_place_;
   }
   writer_.post([=, &events, held = std::move(held),
-                manifest = manifest_at(std::move(blocked.progress_log), generation,
+                manifest = manifest_at(std::move(blocked.progress_log), boundary, generation,
                                        declared.description().examples)](const auto&) {
     try {
       {

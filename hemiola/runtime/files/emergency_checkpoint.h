@@ -14,7 +14,8 @@
 
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/config/flags.h"
-#include "hemiola/runtime/worker/generation.h"
+#include "hemiola/runtime/position/last_boundary.h"
+#include "hemiola/runtime/steps/program_model.h"
 #include "hemiola/storage/background.h"
 
 namespace hemiola::runtime {
@@ -23,8 +24,8 @@ namespace hemiola::runtime {
 class EmergencyCheckpoints {
  public:
   // Starts to write this node's file, and logs the outcome. REQUIRES: generation.checkpoints.
-  void write(BlockedJob blocked, const NodeGeneration& generation, const Declarations& declared,
-             EventStream& events);
+  void write(BlockedJob blocked, const LastBoundary::Copy& boundary,
+             const NodeGeneration& generation, const Declarations& declared, EventStream& events);
   // Cancels the writes that read tables in place, and returns when they have stopped reading. Call
   // it before a generation ends.
   void release_tables();
@@ -44,7 +45,7 @@ class EmergencyCheckpoints {
 // failed. Programs that share a folder take turns, and write only if they have come further than
 // its newest checkpoint. Success or failure is logged.
 void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
-                            const ProgressLog& log, const ProgramPosition& position,
-                            const std::function<ProgramState()>& state, EventStream& events);
+                            const PositionTracker& position, const EpochRecords& records,
+                            ProgramModel& model, EventStream& events);
 
 }  // namespace hemiola::runtime

@@ -57,9 +57,7 @@ Error error_of_outcome(const JobOver& over) {
 
 Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
     : setup_(setup), config_(setup.engine()), self_(self), driver_(std::move(driver)) {
-  const WorkerHost host{[this] { worker_is_ready(nullptr); },
-                        [this](const std::exception& error) { worker_is_ready(&error); },
-                        [this] { driver_.leave(); }};
+  const auto on_declared = [this](const std::exception* failure) { worker_is_ready(failure); };
   if (driver_.recording) {
     record::NodeRecorder::Options options = *driver_.recording;
     options.process.node = self.value;
@@ -70,7 +68,8 @@ Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
   const double slowdown = faults.slow_node == self.value ? faults.slowdown : 1;
   for (uint32_t w = 0; w < config_.cluster.workers; ++w) {
     workers_.push_back(std::make_unique<Worker>(setup, self.value * config_.cluster.workers + w,
-                                                host, MeteredWorker(recorder(), w, slowdown)));
+                                                on_declared,
+                                                MeteredWorker(recorder(), w, slowdown)));
   }
 }
 
@@ -127,6 +126,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   open_run(attachment_.joins_later);
   if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
   cluster.link_to(link_for_cluster());
+  cluster.admit_only_on_request();
   cluster.set_needs_every_update(declared().has_stamps());
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
   if (self_.value != 0 || attachment_.joins_later) return;
@@ -151,19 +151,19 @@ NodeLink Node::link_for_cluster() {
   return {.lacks_model = [this] { return state_->lacks_model(); },
           .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
           .workers = sample_workers,
-          .on_end = [this](auto& over, auto& log) { prepare_saving_alone(over, log); }};
+          .on_end = [this](const JobOver& over) { prepare_saving_alone(over); }};
 }
 
-void Node::prepare_saving_alone(const JobOver& over, const ProgressLog& log) {
+void Node::prepare_saving_alone(const JobOver& over) {
   // After other endings the job continues, has saved, or has a state that is not worth saving.
   const ErrorCode code = code_of(over);
   const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
                               (code == ErrorCode::job_failed && !over.node_only_failure);
   if (!has_lost_nodes || !checkpoints_ || !declared().exact_steps()) return;
   Worker& worker = *workers_[0];
-  worker.steps->save_alone = [this, &worker, log] {
-    write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, log, worker.position,
-                           worker.files.program_state, *setup_.events);
+  worker.boundaries.write_alone = [this, &worker] {
+    write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, worker.position, worker.records,
+                           worker.program, *setup_.events);
   };
 }
 
@@ -279,8 +279,10 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
                 {[&cluster] { return cluster.is_shutting_down(); },
                  [&cluster](bool defers) { cluster.defer_departures(defers); }});
   cluster.record_conclusion(state_->concluded());
-  if (NodeGeneration* generation = state_->generation())
+  if (NodeGeneration* generation = state_->generation()) {
+    generation->cluster_wants_pause = &cluster.wants_pause();
     configure_generation(*generation, membership);
+  }
 }
 
 void Node::configure_generation(NodeGeneration& generation, const Membership& membership) {
@@ -300,7 +302,6 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   generation.is_recorded = recorder_.has_value();
   generation.memory = memory_ ? &*memory_ : nullptr;
   generation.checkpoints = checkpoints_.get();
-  generation.archive = checkpoints_ ? &archive_ : nullptr;
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
   generation.has_initial_values = !membership.begun && !resumed_;
   generation.joined_running_job = joined_running_job_;
@@ -350,7 +351,9 @@ void Node::write_emergency_checkpoint(BlockedJob blocked) {
   // The workers are in the middle of their blocks. A resumed run would repeat these blocks, and
   // could not tell which of their pushes an exact table already has.
   if (declared().has_stamps()) return;
-  emergency_checkpoints_.write(std::move(blocked), *state_->generation(), declared(),
+  const auto boundary = workers_[0]->boundaries.last_boundary.get();
+  if (!boundary) return;
+  emergency_checkpoints_.write(std::move(blocked), *boundary, *state_->generation(), declared(),
                                *setup_.events);
 }
 

@@ -39,7 +39,6 @@ class Node {
     // Called once: with null when the last worker has made its declarations, or with the first
     // failure before that.
     std::function<void(const std::exception* failure)> ready;
-    std::function<void()> leave;
     std::function<NodeCounters()> counters;
     // Set if the run is recorded. Node adds its id and its number of workers.
     std::optional<record::NodeRecorder::Options> recording = {};
@@ -92,7 +91,7 @@ class Node {
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
   NodeLink link_for_cluster();
-  void prepare_saving_alone(const JobOver& over, const ProgressLog& log);
+  void prepare_saving_alone(const JobOver& over);
   void watch_memory();
   void enter_folder();
   void open_run(bool joins_later);
@@ -122,7 +121,6 @@ class Node {
   std::unique_ptr<RunReport> report_;
   std::optional<NodeState> state_;
   std::unique_ptr<ModelSaver> saver_;
-  RecordArchive archive_;  // times and metrics of complete epochs, for emergency checkpoints
   // Set if the job trains tables.
   std::optional<MemoryWatch> memory_;
   EmergencyCheckpoints emergency_checkpoints_;

@@ -180,7 +180,7 @@ void NodeState::start_steps(const Resumed* resumed) {
   if (!resumed) return;
   StoredProgramState stored = *resumed->checkpoint.program_state();
   steps_->open = decode_state_note(stored.note).open;
-  steps_->snapshot = {std::move(stored.bytes), std::move(stored.note), true};
+  steps_->snapshot = {std::move(stored.bytes), std::move(stored.note)};
 }
 
 void NodeState::make_steps(NodeCore& core, const Membership& membership,

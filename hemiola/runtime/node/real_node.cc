@@ -124,7 +124,6 @@ Node::Driver RealNode::driver_for_node() {
             return record::ProcessResources{process_cpu_seconds(), resident_bytes()};
           }};
   return {.ready = [this](const std::exception* error) { on_ready(error); },
-          .leave = [this] { driver_->post_event(LeaveAsked{}); },
           .counters = counters,
           .recording = recording,
           .unix_time = unix_time};

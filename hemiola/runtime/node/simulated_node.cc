@@ -45,7 +45,6 @@ SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> w
       node_(setup, options.cluster.self,
             {.simulated = true,
              .ready = [](const std::exception*) {},
-             .leave = std::move(options.leave),
              .counters = std::move(options.counters),
              .recording = recording_with(std::move(options.now))}),
       core_(std::make_unique<NodeCore>(options.cluster.self)) {

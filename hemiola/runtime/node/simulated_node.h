@@ -15,7 +15,6 @@ class SimulatedNode {
  public:
   struct Options {
     ClusterOptions cluster;  // usually from simulated_cluster()
-    std::function<void()> leave = {};
     std::function<NodeCounters()> counters = {};
     // If set, the run is recorded.
     std::function<Instant()> now = {};

@@ -9,11 +9,11 @@
 namespace hemiola::runtime {
 namespace {
 
-// The size of the restart points that a worker's call announces, or 0 for any other event.
-uint64_t restart_point_bytes_in(const Event& event) {
+uint64_t position_bytes_in(const Event& event) {
   const auto* posted = std::get_if<CallPosted>(&event);
-  if (!posted || static_cast<const ClusterCall*>(posted->call)->op != ClusterOp::reduce) return 0;
-  return static_cast<const Reduce*>(posted->call)->restart_point_bytes;
+  if (!posted || static_cast<const ClusterCall*>(posted->call)->op != ClusterOp::set_position)
+    return 0;
+  return static_cast<const SetPosition*>(posted->call)->position.size();
 }
 
 }  // namespace
@@ -26,8 +26,8 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
     const double transfer = static_cast<double>(state_values * sizeof(float)) / 125e6;
     set_replacement_time(std::max(kShortestReplacementTime, seconds(process_age() + transfer)));
   }
-  if (const uint64_t bytes = restart_point_bytes_in(event); bytes > largest_restart_points_) {
-    largest_restart_points_ = bytes;
+  if (const uint64_t bytes = position_bytes_in(event); bytes > largest_position_) {
+    largest_position_ = bytes;
     update_busy_allowance();
   }
   const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
@@ -42,7 +42,7 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
 void WatchedCluster::update_busy_allowance() {
   constexpr uint64_t kValuesPerSecond = 16 << 20, kStateBytesPerSecond = 8 << 20;
   const uint64_t whole_seconds =
-      averaged_values / kValuesPerSecond + largest_restart_points_ / kStateBytesPerSecond;
+      averaged_values / kValuesPerSecond + largest_position_ / kStateBytesPerSecond;
   set_busy_allowance(seconds(static_cast<double>(whole_seconds)));
 }
 

@@ -49,7 +49,7 @@ class WatchedCluster final : public ClusterStateMachine {
   EventStream& events_;
   const record::NodeRecorder& recorder_;
   // In bytes. Each 8 MiB allow one more second of silence.
-  uint64_t largest_restart_points_ = 0;
+  uint64_t largest_position_ = 0;
   Instant last_sample_;
   Duration last_mean_;  // the total wait up to the last sample, averaged over this node's workers
   Duration counted_;    // the same, without the periods in which this process was suspended

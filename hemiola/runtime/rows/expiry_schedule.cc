@@ -16,11 +16,11 @@ constexpr uint64_t kChecksPerLifetime = 4;
 void ExpirySchedule::agree_on_progress(WorkerGeneration& generation) {
   const size_t workers = generation.place().workers(), self = generation.port.worker().value;
   std::vector<double> all(2 * workers);
-  all[self] = static_cast<double>(progress.steps);
-  all[workers + self] = static_cast<double>(progress.steps_at_last_check);
+  all[self] = static_cast<double>(progress_.steps);
+  all[workers + self] = static_cast<double>(progress_.steps_at_last_check);
   all = generation.sum(std::move(all));
-  progress = {static_cast<uint64_t>(std::ranges::max(std::span(all).first(workers))),
-              static_cast<uint64_t>(std::ranges::max(std::span(all).last(workers)))};
+  progress_ = {static_cast<uint64_t>(std::ranges::max(std::span(all).first(workers))),
+               static_cast<uint64_t>(std::ranges::max(std::span(all).last(workers)))};
 }
 
 void ExpirySchedule::remove_expired_rows(WorkerGeneration& generation) {
@@ -31,8 +31,9 @@ void ExpirySchedule::remove_expired_rows(WorkerGeneration& generation) {
   for (TableId table{0}; table.value < declared_.tables().size(); ++table.value) {
     const uint64_t lifetime = declared_.table(table).growth.expire_after;
     const uint64_t period = std::max<uint64_t>(lifetime / kChecksPerLifetime, 1);
-    if (lifetime == 0 || progress.steps / period == progress.steps_at_last_check / period) continue;
-    if (generation.is_first_of_node()) client.expire(table, progress.steps);
+    if (lifetime == 0 || progress_.steps / period == progress_.steps_at_last_check / period)
+      continue;
+    if (generation.is_first_of_node()) client.expire(table, progress_.steps);
     has_checked = true;
   }
   if (!has_checked) return;
@@ -41,7 +42,7 @@ void ExpirySchedule::remove_expired_rows(WorkerGeneration& generation) {
   // worker passes it, the check is repeated.
   client.request_safe_point(true);
   client.barrier();
-  progress.steps_at_last_check = progress.steps;
+  progress_.steps_at_last_check = progress_.steps;
 }
 
 }  // namespace hemiola::runtime

@@ -1,6 +1,28 @@
 #include "hemiola/runtime/rows/stamps.h"
 
+#include <fmt/core.h>
+
 namespace hemiola::runtime {
+
+void BlockStamps::require_room(const std::string& table, size_t rows) const {
+  constexpr uint32_t kLimit = 1 << 22;  // float arithmetic is exact in this range
+  if (pushed_in_block_ + rows <= kLimit && *block_ < kLimit) return;
+  throw Error(
+      fmt::format("`{}` is exact, so the job may have at most {} blocks, and a block may push at "
+                  "most that many rows; choose a different block size",
+                  table, kLimit));
+}
+
+bool BlockStamps::stamp(std::span<float> stamps) {
+  const auto number = static_cast<float>(*block_ + 1);
+  const auto nth = static_cast<float>(++pushed_in_block_);
+  for (size_t i = 0; i < stamps.size(); i += 2) {
+    if (stamps[i] == number && stamps[i + 1] >= nth) return false;
+  }
+  stamps[2 * worker_] = number;
+  stamps[2 * worker_ + 1] = nth;
+  return true;
+}
 
 void collect_stamps(const PartitionView& partition, size_t length, uint64_t first_block,
                     const std::vector<bool>& wanted, std::set<StampedBlock>& found) {

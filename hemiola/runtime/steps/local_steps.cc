@@ -46,6 +46,7 @@ steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   }
   for (double& value : totals.values) value = totals.weight > 0 ? value / totals.weight : 0;
   trained_ = totals.examples;
+  if (!records_.is_open()) return std::move(outcome_);
   const auto examples = static_cast<double>(totals.examples);
   tally_[kExamples] += examples;
   if (totals.values.empty()) return std::move(outcome_);
@@ -58,16 +59,14 @@ steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   return std::move(outcome_);
 }
 
-void LocalSteps::apply_tally(std::span<const double> sums, ProgramPosition* position) {
+void LocalSteps::apply_tally(std::span<const double> sums) {
   tally_ = {};
-  if (!position || sums.size() <= kLossTimesExamples) return;
-  // The tallies in older checkpoints lack the last entry.
-  const bool any_non_finite = sums.size() > kNonFiniteLosses && sums[kNonFiniteLosses] > 0;
+  if (sums[kExamples] == 0) return;
   const double with_loss = sums[kExamplesWithLoss];
-  double loss = any_non_finite ? NAN : 0;
+  double loss = sums[kNonFiniteLosses] > 0 ? NAN : 0;
   if (with_loss > 0) loss = sums[kLossTimesExamples] / with_loss;
-  position->record_steps(static_cast<uint64_t>(sums[kExamples]), static_cast<uint64_t>(with_loss),
-                         loss);
+  records_.add_steps(static_cast<uint64_t>(sums[kExamples]), static_cast<uint64_t>(with_loss),
+                     loss);
 }
 
 }  // namespace hemiola::runtime

@@ -78,6 +78,8 @@ class Declarations {
   JobData job_data() const;
   // Whether a table or replica was added. REQUIRES: close() was called.
   bool has_model() const { return has_model_; }
+  // Whether the job can never have another worker.
+  bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
   // An averaging scheme works either on the program's own arrays, or on copies of the tables.
   bool borrows_replicas() const { return scheme_can_borrow() && !replicas_.empty(); }
   bool averages_tables() const { return config_.sync.averages() && !borrows_replicas(); }

@@ -11,22 +11,8 @@
 
 namespace hemiola::runtime {
 
-void RecordArchive::update(std::span<const EpochRecord> records, uint32_t pass) {
-  const std::lock_guard lock(mutex_);
-  for (size_t i = records_.size(); i < records.size(); ++i) records_.emplace_back(pass, records[i]);
-}
-
-std::vector<EpochRecord> RecordArchive::complete_at(uint32_t pass) {
-  const std::lock_guard lock(mutex_);
-  std::vector<EpochRecord> complete;
-  for (const auto& [since, record] : records_) {
-    if (since <= pass) complete.push_back(record);
-  }
-  return complete;
-}
-
 WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& node_generation,
-                                   const Declarations& declared, const ProgramPosition& position,
+                                   const Declarations& declared, const PositionTracker& position,
                                    MeteredWorker& worker_meter)
     : port(worker_port),
       node(node_generation),
@@ -66,11 +52,12 @@ void WorkerGeneration::reseed_samplers() {
 // ones.
 void WorkerGeneration::require_same_start() const {
   if (!node.first_pass || *node.first_pass == log().pass()) return;
+  const Position other = decode_position(log().position());
   throw Error(
       fmt::format("not all nodes resume from the same checkpoint: this one is at the end of epoch "
                   "{}, another at the end of epoch {}; start all nodes with --resume or all "
                   "without, and make sure that they see the same folder",
-                  node.first_epoch, records_in(log()).size()));
+                  node.first_epoch, other.records.size() - other.is_in_epoch()));
 }
 
 // Sparse tables may grow at any time, so they are always checked. A node's share of dense tables
@@ -112,12 +99,26 @@ std::pair<ProgressLog, Duration> WorkerGeneration::current_log() {
   return {std::move(now.log), now.elapsed};
 }
 
+void WorkerGeneration::finish() {
+  defer_rebalancing();
+  Finish call;
+  port.call(call);
+  throw JobEnded("this worker has finished");
+}
+
+bool WorkerGeneration::wants_pause(double seconds_without_pause) {
+  if (!is_leader()) return false;
+  return *node.cluster_wants_pause ||
+         (node.checkpoints && node.checkpoints->is_overdue(job_seconds(), seconds_without_pause));
+}
+
 void WorkerGeneration::fail(const std::exception& error) {
   Fail call;
   call.text = exception_text(error);
   call.code = code_of(error);
+  const bool is_newcomer = node.joined_running_job && place().self != NodeId{0};
   call.node_only = dynamic_cast<const Error*>(&error) == nullptr ||
-                   (call.code == ErrorCode::invalid_input && is_newcomer());
+                   (call.code == ErrorCode::invalid_input && is_newcomer);
   port.call(call);
   throw JobEnded(call.text);
 }
@@ -142,19 +143,30 @@ std::vector<double> WorkerGeneration::sum(std::vector<double> values) {
   return std::move(reduce_.values);
 }
 
+// Concatenates the lists of all workers. A first sum tells each worker where its list ends.
+std::vector<uint32_t> WorkerGeneration::all_gather(const std::vector<uint32_t>& own) {
+  const uint32_t self = port.worker().value;
+  std::vector<double> ends(place().workers());
+  std::fill(ends.begin() + self, ends.end(), static_cast<double>(own.size()));
+  ends = sum(std::move(ends));
+  if (ends.back() == 0) return {};
+  std::vector<double> all(static_cast<size_t>(ends.back()));
+  std::ranges::copy_backward(own, all.begin() + static_cast<ptrdiff_t>(ends[self]));
+  all = sum(std::move(all));
+  return {all.begin(), all.end()};
+}
+
 std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> values,
                                                        std::vector<BlockDone> done) {
   watch_memory();
-  reduce_.closes = position_.pass;
+  reduce_.closes = position_.pass();
   reduce_.done = std::move(done);
   reduce_.blocks_withheld = blocks.take_was_refused();
-  if (is_leader()) reduce_.restart_points = position_.unsent_restart_points;
-  reduce_.restart_point_bytes = position_.unsent_state_bytes();
   sum(std::move(values));
   reduce_.blocks_withheld = false;
   reduce_.done.clear();
-  reduce_.restart_points.clear();
   closed_last_pass = std::exchange(reduce_.closes, std::nullopt).has_value();
+  if (closed_last_pass) start_of_pass.reset();
   return closed_last_pass ? std::optional(std::move(reduce_.totals)) : std::nullopt;
 }
 

@@ -36,13 +36,16 @@ WorkerGeneration* WorkerSlot::wait_for_generation(std::unique_lock<std::mutex>& 
   }
 }
 
+void WorkerSlot::start() {
+  if (used_) return;
+  check_();
+  used_ = true;
+  before_first_attempt_();
+}
+
 bool WorkerSlot::try_once(const Attempt& attempt, const std::function<void()>& before_end) {
   if (in_use_) return attempt(*in_use_), true;
-  if (!used_) {
-    check_();
-    used_ = true;
-    before_first_attempt_();
-  }
+  start();
   std::unique_lock lock(mutex_, std::defer_lock);
   struct Use {
     WorkerGeneration*& in_use;

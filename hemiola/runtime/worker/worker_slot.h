@@ -47,6 +47,7 @@ class WorkerSlot {
     while (!try_once(attempt, before_end)) {
     }
   }
+  void start();  // does what precedes the first attempt, if that is still to come
   bool was_used() const { return used_; }        // the program has begun its first attempt
   bool is_closed() const { return is_closed_; }  // close() has been called
   bool has_told_program() const { return has_told_program_; }  // of close()

@@ -1,4 +1,4 @@
-#include "hemiola/runtime/rows/program_replicas.h"
+#include "hemiola/runtime/rows/borrowed_replicas.h"
 
 #include <algorithm>
 #include <utility>
@@ -31,48 +31,20 @@ bool hashes_are_equal(std::span<const double> sums, uint64_t workers) {
 
 }  // namespace
 
-void ProgramReplicas::start(WorkerGeneration& generation) {
+void BorrowedReplicas::start(WorkerGeneration& generation) {
   if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
-  if (!before_replay_.empty()) return;  // an earlier attempt has obtained the model
-  // The node may have gone through several generations by now, but no mean can have been computed
-  // without this worker, so joined_running_job() still says whether it lacks the model.
   has_model_ = !generation.node.borrowed_replicas->joined_running_job();
   hash_after_mean_ = hash();
-  position_.after_replay = [this] { undo_replayed_changes(); };
-  if (has_model_ && generation.catching_up()) return keep_values_until(generation.log().pass());
-  resume_exchanges(generation);
 }
 
-// Workers that have the model take part in the mean when they reach a step or an operation that the
-// job has not completed yet. The mean then includes all that the program has done up to that point.
-// A joining process must therefore undo its changes up to that point too, and not only those up to
-// the last operation that it replays.
-bool ProgramReplicas::resume_exchanges(WorkerGeneration& generation) {
+bool BorrowedReplicas::resume_exchanges(WorkerGeneration& generation) {
   if (!are_in_use() || declared_.exact_steps()) return false;
-  if (has_model_ && generation.catching_up()) return false;
-  undo_replayed_changes();
-  before_replay_.clear();
   if (generation.averaging.is_running || generation.was_concluded) return false;
-  position_.changed = average(generation) || position_.changed;
+  if (average(generation)) access_.note_change();
   return true;
 }
 
-void ProgramReplicas::keep_values_until(uint32_t pass) {
-  replay_ends_at_ = pass;
-  before_replay_.clear();
-  for (const DeclaredReplica& replica : declared_.replicas()) {
-    before_replay_.emplace_back(replica.memory.values.begin(), replica.memory.values.end());
-  }
-}
-
-void ProgramReplicas::undo_replayed_changes() {
-  for (size_t i = 0; i < before_replay_.size(); ++i) {
-    std::ranges::copy(before_replay_[i], declared_.replicas()[i].memory.values.begin());
-  }
-  if (position_.pass >= replay_ends_at_) before_replay_.clear();
-}
-
-Duration ProgramReplicas::call_scheme(WorkerGeneration& generation, AverageCall& call) {
+Duration BorrowedReplicas::call_scheme(WorkerGeneration& generation, AverageCall& call) {
   // A replica has callbacks only if it is the program's only replica.
   const AveragedValues& memory = declared_.replicas()[0].memory;
   if (memory.copy_from_model) memory.copy_from_model();
@@ -83,7 +55,7 @@ Duration ProgramReplicas::call_scheme(WorkerGeneration& generation, AverageCall&
   return took;
 }
 
-void ProgramReplicas::step(WorkerGeneration& generation, uint64_t examples) {
+void BorrowedReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   WorkerGeneration::Averaging& averaging = generation.averaging;
   if (!are_in_use() || !averaging.is_running) return;
   const AverageRule& rule = generation.node.borrowed_replicas->options().rule;
@@ -98,13 +70,13 @@ void ProgramReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   averaging.delays.add(call.delay);
 }
 
-void ProgramReplicas::end_exchanges(WorkerGeneration& generation) {
+void BorrowedReplicas::end_exchanges(WorkerGeneration& generation) {
   if (!are_in_use() || !generation.averaging.is_running) return;
   IdleCall call;
   generation.idle = generation.idle + call_scheme(generation, call);
 }
 
-uint64_t ProgramReplicas::hash() const {
+uint64_t BorrowedReplicas::hash() const {
   uint64_t hash = 0;
   for (const DeclaredReplica& replica : declared_.replicas()) {
     if (replica.memory.copy_from_model) replica.memory.copy_from_model();
@@ -113,7 +85,7 @@ uint64_t ProgramReplicas::hash() const {
   return hash;
 }
 
-bool ProgramReplicas::average(WorkerGeneration& generation) {
+bool BorrowedReplicas::average(WorkerGeneration& generation) {
   if (!are_in_use()) return false;
   const uint64_t own_hash = hash();
   std::vector<double> sums = {has_model_ ? 1.0 : 0.0,
@@ -134,7 +106,7 @@ bool ProgramReplicas::average(WorkerGeneration& generation) {
   if (!call.are_equal || any_has_changed || !averaging.is_running) {
     averaging.waited = averaging.waited + call_scheme(generation, call);
     averaging.is_running = true;
-    if (!std::exchange(has_model_, true)) keep_values_until(UINT32_MAX);
+    has_model_ = true;
     averaging.rounds = std::move(call.reasons);
     generation.sum({});  // nobody may take a step while the mean is incomplete on another node
   }
@@ -143,7 +115,7 @@ bool ProgramReplicas::average(WorkerGeneration& generation) {
   return any_has_changed;
 }
 
-void ProgramReplicas::prepare_saving(WorkerGeneration& generation) {
+void BorrowedReplicas::prepare_saving(WorkerGeneration& generation) {
   if (!are_in_use()) return;
   end_exchanges(generation);
   average(generation);
@@ -153,7 +125,7 @@ void ProgramReplicas::prepare_saving(WorkerGeneration& generation) {
   }
 }
 
-void ProgramReplicas::copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const {
+void BorrowedReplicas::copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const {
   const std::span<const float> values = replica.memory.values;
   const size_t length = declared_.table(*replica.table).length;
   for (const PartitionView& partition : tables.owned_partitions(*replica.table)) {

@@ -1,0 +1,56 @@
+// A worker's part in writing checkpoints. The calls that take a generation are collective, and
+// require that the workers are synchronised at the tracker's latest boundary.
+#pragma once
+
+#include <optional>
+
+#include "hemiola/runtime/steps/program_model.h"
+
+namespace hemiola::runtime {
+
+// Throws on a node whose part of the model is not finite, before anything is written.
+void gather_finite_model(WorkerGeneration& generation, BorrowedReplicas& replicas);
+bool has_last_checkpoint(WorkerGeneration& generation);
+
+class CheckpointWriter {
+ public:
+  CheckpointWriter(const EngineConfig& config, const Declarations& declared,
+                   const PositionTracker& position, const EpochRecords& records,
+                   BorrowedReplicas& replicas, ProgramModel& program)
+      : config_(config),
+        declared_(declared),
+        position_(position),
+        records_(records),
+        replicas_(replicas),
+        program_(program) {}
+
+  void request() { is_requested_ = true; }
+  bool is_requested() const { return is_requested_; }
+  bool is_due_by_epochs() const;
+
+  // A run with sync.strict can resume only between passes. This copies the model into memory, and a
+  // checkpoint during the pass has that copy.
+  void keep_start_of_pass(WorkerGeneration& generation);
+  void write_if_due(WorkerGeneration& generation);
+  // A failure that must fail the job is kept in error(), so the program can still save its model.
+  void write_after_loop(WorkerGeneration& generation);
+  const std::optional<Error>& error() const { return error_; }
+  // The second repeats the first unless it has succeeded, waits for disk space, and throws Error.
+  void write_last(WorkerGeneration& generation);
+  void ensure_last(WorkerGeneration& generation);
+
+ private:
+  Checkpoints::Point point(WorkerGeneration& generation, bool is_last = false) const;
+
+  const EngineConfig& config_;
+  const Declarations& declared_;
+  const PositionTracker& position_;
+  const EpochRecords& records_;
+  BorrowedReplicas& replicas_;
+  ProgramModel& program_;
+  bool is_requested_ = false;
+  bool has_warned_of_size_ = false;
+  std::optional<Error> error_;
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,232 @@
+#include "hemiola/runtime/loops/boundaries.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace hemiola::runtime {
+
+void Boundaries::start() {
+  slot_.until_done([this](WorkerGeneration& generation) {
+    generation.finish_if_concluded();
+    writes_checkpoints_ = generation.node.checkpoints != nullptr;
+    position_.start(generation.log(), generation.node.joined_running_job);
+    if (program_.exists()) program_.fetch(generation);
+  });
+  model_.start(position_.target() != nullptr);
+}
+
+void Boundaries::before_collective(std::string_view name) {
+  operations_.require_outside_loops(name);
+  settle();
+}
+
+void Boundaries::before_write() {
+  if (operations_.is_inside_loop() || model_.stamps.is_in_block()) return;
+  settle();
+  if (position_.target())
+    throw position_.deviation("pushes or steps outside of once() and blocks()");
+  operations_.note_write();
+}
+
+void Boundaries::arrive(bool continues_loop) {
+  position_.arrive();
+  program_.load(continues_loop);
+  after_mark();
+  model_.load();
+}
+
+Position::InnerLoop Boundaries::arrive_in(const Position::InnerLoop& loop) {
+  Position::InnerLoop saved = *position_.target()->loop;
+  if (position_.joins() && saved.arguments != loop.arguments) {
+    throw position_.deviation(
+        fmt::format("has a loop of {} instead of {}", loop.arguments, saved.arguments));
+  }
+  arrive(true);
+  return saved;
+}
+
+void Boundaries::arrive_between_epochs() {
+  arrive(false);
+  if (const auto& loop = position_.here().loop) {
+    model_.stamps.end_loop(loop->count);
+    position_.close_loop();
+    operations_.run({"the end of an unfinished loop"});  // the log forgets its blocks
+  }
+}
+
+void Boundaries::mark(Position::Epoch epoch) {
+  position_.mark_epoch(std::move(epoch));
+  after_mark();
+}
+
+void Boundaries::mark(Position::InnerLoop loop) {
+  if (!position_.obstacle().empty()) return void(steps_at_mark_ = 0);
+  position_.mark_loop(std::move(loop));
+  after_mark();
+}
+
+void Boundaries::mark_blocks(std::vector<double> result) {
+  position_.mark_blocks(std::move(result));
+  after_mark();
+}
+
+void Boundaries::after_mark() {
+  steps_at_mark_ = program_.steps_done();
+  if (writes_checkpoints_ && !program_.exists()) last_boundary.set(position_, records_.all());
+}
+
+void Boundaries::save_alone() {
+  if (write_alone && steps_at_mark_ > 0 && steps_at_mark_ == program_.steps_done()) {
+    std::exchange(write_alone, nullptr)();
+  }
+}
+
+void Boundaries::warn(const std::string& line) {
+  if (!warnings_.insert(line).second) return;
+  slot_.try_once([&](WorkerGeneration& generation) { generation.warn(line); });
+}
+
+void Boundaries::warn_of_obstacle() {
+  warn(fmt::format("the job can take no checkpoint and no new node {}, because {}",
+                   position_.epoch() ? "before the end of this epoch" : "any more",
+                   position_.obstacle()));
+}
+
+void Boundaries::request_checkpoint() {
+  if (!writes_checkpoints_) {
+    warn(
+        "checkpoint() writes nothing, because checkpoint.every is \"none\" or the run has no "
+        "folder; set a long interval instead");
+  } else if (!position_.has_boundary_ahead()) {
+    warn(
+        "checkpoint() writes nothing outside the training loop, whose end has a checkpoint anyway; "
+        "call it inside epochs()");
+  } else {
+    checkpoints_.request();
+  }
+  operations_.run({"checkpoint()"});
+}
+
+bool Boundaries::wants_pause(WorkerGeneration& generation, double since) {
+  if (!generation.is_leader()) return false;
+  const bool wants =
+      checkpoints_.is_requested() ||
+      generation.wants_pause(generation.job_seconds() - std::max(since, last_pause_));
+  if (wants && !position_.here().loop) warn_of_obstacle();
+  return wants && position_.here().loop;
+}
+
+// A pause that is repeated admits nobody, so a stream of new nodes cannot starve the job.
+void Boundaries::pause() {
+  operations_.run({.name = kPause,
+                   .work =
+                       [this](WorkerGeneration& generation) {
+                         pause_in_pass(generation, generation.closed_last_pass);
+                       },
+                   .before_end = [this] { save_alone(); }});
+}
+
+void Boundaries::pause_between_epochs() {
+  if (operations_.wants_pause() || (writes_checkpoints_ && checkpoints_.is_due_by_epochs()))
+    pause();
+}
+
+void Boundaries::pause_in_pass(WorkerGeneration& generation, bool may_admit) {
+  const bool admits =
+      generation.any(may_admit && generation.is_leader() && *generation.node.cluster_wants_pause);
+  if (generation.stopping()) conclude(generation, Concluded::early, true);
+  if (admits) admit(generation);
+  checkpoints_.write_if_due(generation);
+  last_pause_ = generation.job_seconds();
+}
+
+// Every node has the position before the leader proposes, so it outlives any of them.
+void Boundaries::admit(WorkerGeneration& generation) {
+  if (generation.is_first_of_node()) {
+    SetPosition call;
+    call.position = position_.encode();
+    generation.port.call(call);
+  }
+  generation.sum({});
+  AdmitNodes call;
+  if (generation.is_leader()) generation.port.call(call);
+  generation.sum({});  // the new generation aborts it
+}
+
+// After a membership change some workers may be past this point, so the next operation stops
+// instead.
+void Boundaries::stop_outside_loop() {
+  if (position_.has_boundary_ahead()) return;
+  if (operations_.wants_pause() && !position_.here().epoch && !position_.obstacle().empty())
+    warn_of_obstacle();
+  slot_.until_done([&](WorkerGeneration& generation) {
+    generation.finish_if_concluded();
+    if (generation.closed_last_pass && generation.stopping())
+      conclude(generation, Concluded::early);
+  });
+}
+
+void Boundaries::conclude(WorkerGeneration& generation, Concluded how, bool at_boundary) {
+  generation.defer_rebalancing();
+  const char* name = how == Concluded::complete ? "finish()" : "the end of a stopped job";
+  if (operations_.synchronise(generation, name)) generation.begin_new_work();
+  program_.require_finite();
+  results_.conclude(generation, how, at_boundary);
+  generation.finish();
+}
+
+void Boundaries::end_loop(bool needs_checkpoint) {
+  if (writes_checkpoints_ && needs_checkpoint) {
+    operations_.run(
+        {.name = "the checkpoint after the loop",
+         .work =
+             [this](WorkerGeneration& generation) { checkpoints_.write_after_loop(generation); },
+         .before_end = [this] { save_alone(); }});
+  }
+  pass_end_of_loop();
+  note_end_of_training();
+}
+
+bool Boundaries::is_break() const {
+  return std::uncaught_exceptions() == 0 && !operations_.is_inside_loop() && !position_.target() &&
+         !slot_.has_told_program();
+}
+
+void Boundaries::leave_loop(std::function<void()> on_settled) noexcept {
+  break_ = {std::move(on_settled)};
+  note_end_of_training();
+  try {
+    model_.set_replicas_aside();
+    if (writes_checkpoints_ && program_.exists()) program_.set_aside();
+  } catch (const std::exception&) {
+    break_->failure = std::current_exception();
+  }
+}
+
+void Boundaries::settle() {
+  slot_.start();
+  if (!break_) return;
+  const Break left = *std::exchange(break_, std::nullopt);
+  if (left.failure) std::rethrow_exception(left.failure);
+  model_.with_replicas_set_aside([&] {
+    operations_.run({.name = "the end of the loop", .before_end = [this] { save_alone(); }});
+    if (left.on_settled) left.on_settled();
+    end_loop(true);
+  });
+  program_.drop_state_set_aside();
+}
+
+void Boundaries::pass_end_of_loop() {
+  position_.close_loop();
+  if (!position_.epoch()) last_boundary.clear();
+}
+
+// The supervisor compares this number between processes, so it must not count passes: a process may
+// fail before it settles a break.
+void Boundaries::note_end_of_training() {
+  meter_.work.set_loop_end(1 + program_.steps_done() + model_.stamps.blocks_before());
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,118 @@
+#include "hemiola/runtime/loops/epoch_loop.h"
+
+#include <fmt/core.h>
+
+#include "hemiola/run.h"
+#include "hemiola/runtime/files/run_report.h"
+
+namespace hemiola::runtime {
+
+std::optional<int> EpochLoop::first(uint32_t count) {
+  boundaries_.before_collective("epochs()");
+  if (position_.epoch()) throw Error("epochs() cannot be nested; use a plain loop inside an epoch");
+  if (position_.here().epoch) {
+    throw Error(
+        "a run has only one loop over epochs(); make its phases ranges of epochs, as with `if "
+        "epoch < 3`");
+  }
+  if (operations_.has_written()) position_.note_write();
+  if (!position_.obstacle().empty()) {
+    throw Error(fmt::format("epochs() cannot begin, because {}", position_.obstacle()));
+  }
+  operations_.leave_blocks(false);
+  position_.target() ? continue_from_target(count) : begin_epoch(0, count);
+  if (!current()) boundaries_.end_loop(false);
+  return current();
+}
+
+void EpochLoop::continue_from_target(uint32_t count) {
+  if (!position_.target()->epoch) throw position_.deviation("has an additional epochs()");
+  const Position::Epoch saved = *position_.target()->epoch;
+  const bool is_mid_epoch = position_.target()->loop.has_value();
+  if (position_.joins() && saved.count != count) {
+    throw position_.deviation(
+        fmt::format("has a loop of {} epochs instead of {}", count, saved.count));
+  }
+  position_.enter_target_epoch(count);
+  report(false);
+  if (is_mid_epoch && saved.index < count) return;
+  boundaries_.arrive_between_epochs();
+  if (position_.joins()) {
+    work_before_epoch_ = work_done();
+    return boundaries_.pause();
+  }
+  if (records_.is_open()) records_.drop_last(is_mid_epoch);
+  begin_epoch(saved.index, count,
+              saved.has_ended && saved.count == count && count != Run::kEndless);
+}
+
+void EpochLoop::begin_epoch(uint32_t index, uint32_t count, bool has_left) {
+  const bool has_ended = has_left || index >= count;
+  if (!has_ended) {
+    records_.begin(position_.seconds());
+    work_before_epoch_ = work_done();
+  }
+  boundaries_.mark(Position::Epoch{index, count, has_ended});
+}
+
+void EpochLoop::end_epoch(bool has_left) {
+  records_.end(position_.seconds());
+  results_.note_training();
+  begin_epoch(position_.epoch()->index + 1, position_.epoch()->count, has_left);
+}
+
+std::optional<int> EpochLoop::current() const {
+  return position_.epoch() ? std::optional<int>(position_.epoch()->index) : std::nullopt;
+}
+
+std::optional<int> EpochLoop::next() {
+  boundaries_.before_collective("the end of the epoch");
+  if (const Position* target = position_.target()) {
+    // With another number of epochs, a program may no longer evaluate in this one.
+    if (position_.joins() || !target->loop->evaluates)
+      throw position_.deviation("lacks a loop of " + target->loop->arguments);
+    boundaries_.arrive_between_epochs();
+  }
+  operations_.ensure_updates_applied({.name = "the end of the epoch", .before_end = [this] {
+                                        end_epoch(false), boundaries_.save_alone();
+                                      }});
+  end_epoch(false);
+  report(true);
+  current() ? boundaries_.pause_between_epochs() : boundaries_.end_loop(true);
+  return current();
+}
+
+void EpochLoop::leave() {
+  if (!position_.epoch() || !boundaries_.is_break()) return;
+  const bool is_endless = position_.epoch()->count == Run::kEndless;
+  end_epoch(true);
+  boundaries_.leave_loop([this, is_endless] {
+    // A loop that tests for its end first has not used this epoch's number.
+    if (is_endless && work_before_epoch_ == work_done()) position_.take_back_epoch();
+    report(true);
+  });
+}
+
+void EpochLoop::log(const std::vector<Metric>& metrics) {
+  const auto all = records_.all();
+  if (position_.here().epoch && !all.empty()) return records_.log(metrics);
+  slot_.start();
+  records_.begin(all.empty() ? 0 : all.back().elapsed);
+  records_.log(metrics);
+  records_.end(position_.seconds());
+  if (!position_.target()) report(true);
+}
+
+void EpochLoop::report(bool announces_last) {
+  const auto complete = records_.complete();
+  const auto& epoch = position_.here().epoch;
+  const uint32_t planned =
+      epoch && epoch->count != Run::kEndless
+          ? static_cast<uint32_t>(complete.size()) - epoch->index + epoch->count
+          : 0;
+  slot_.try_once([&](WorkerGeneration& generation) {
+    if (RunReport* to = generation.report()) to->add_records(complete, announces_last, planned);
+  });
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,55 @@
+// Lends the program's arrays to an averaging scheme, which touches them only during these calls.
+//
+// A generation may begin while the program computes, so its scheme is suspended until the next
+// average(), which also gives the model to workers that have joined. For checkpoints and saved
+// models, each array of Run::replica() has a table.
+#pragma once
+
+#include <cstdint>
+
+#include "hemiola/average/replicas/calls.h"
+#include "hemiola/runtime/position/variables.h"
+#include "hemiola/runtime/rows/row_access.h"
+
+namespace hemiola::runtime {
+
+class BorrowedReplicas {
+ public:
+  BorrowedReplicas(const Declarations& declared, RowAccess& access, Variables& variables)
+      : declared_(declared), access_(access) {
+    variables.add_counters("local steps", steps_are_local_);
+  }
+
+  bool are_in_use() const {
+    return declared_.borrows_replicas() && (!declared_.exact_steps() || steps_are_local_);
+  }
+  void switch_to_local_steps() { steps_are_local_ = true; }
+  // REQUIRES: the arrays have the initial values or the checkpoint's, unless this process joins.
+  void start(WorkerGeneration& generation);
+
+  // The following do nothing unless are_in_use().
+
+  // For Run::replica(): calls average() if the scheme is suspended, and returns whether it was.
+  bool resume_exchanges(WorkerGeneration& generation);
+  void step(WorkerGeneration& generation, uint64_t examples);
+  // Collective, in this order. average() returns whether any replica has changed since the last
+  // one.
+  void end_exchanges(WorkerGeneration& generation);
+  bool average(WorkerGeneration& generation);
+  // Collective: averages the replicas, and copies them into their tables.
+  void prepare_saving(WorkerGeneration& generation);
+
+ private:
+  Duration call_scheme(WorkerGeneration& generation, AverageCall& call);
+  uint64_t hash() const;
+  void copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const;
+
+  const Declarations& declared_;
+  RowAccess& access_;
+  uint8_t steps_are_local_ = false;
+  bool has_model_ = true;  // false in a process that has joined, until its first average()
+  uint64_t hash_after_mean_ = 0;
+  bool has_changed_ = false;  // step() has seen another hash since then
+};
+
+}  // namespace hemiola::runtime

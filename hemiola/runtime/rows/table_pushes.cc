@@ -1,0 +1,56 @@
+#include "hemiola/runtime/rows/table_pushes.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola::runtime {
+
+void TablePushes::check_push(const TablePart& part) const {
+  const auto& [table, keys, updates] = part;
+  const DeclaredTable& declared = declared_.table(table);
+  if (updates.size() != keys.size() * declared.length) {
+    throw Error(fmt::format("cannot push {} floats to {} rows of table `{}`: each row needs {}",
+                            updates.size(), keys.size(), declared.spec.name, declared.length));
+  }
+  if (declared.exact && !stamps_.is_in_block()) {
+    throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
+                            declared.spec.name));
+  }
+  // The gradients are checked here, because they would otherwise fail on the node that applies
+  // them.
+  if (!declared.spec.optimizer.adds() && !vec().all_finite(updates.data(), updates.size())) {
+    throw Error(fmt::format("training diverged: a gradient for `{}` is NaN or infinite; lower the "
+                            "learning rate, or look for extreme values in the data",
+                            declared.spec.name),
+                ErrorCode::diverged);
+  }
+}
+
+void TablePushes::push(std::span<const TablePart> parts) {
+  check_parts(declared_, parts);
+  for (const TablePart& part : parts) check_push(part);
+  steps_.clear();
+  for (const TablePart& part : parts) steps_.push_back(optimizers_.next_step(part.table));
+  size_t parts_done = 0;  // a repeated attempt must not add these parts again
+  slot_.until_done([&](WorkerGeneration& generation) {
+    Client* const client = access_.client_of(generation);
+    pushes_.clear();
+    for (size_t i = 0; i < parts.size(); parts_done = std::max(parts_done, ++i)) {
+      const auto& [table, keys, updates] = parts[i];
+      if (client && !declared_.table(table).exact) {
+        if (!keys.empty()) pushes_.push_back({table, keys, updates, steps_[i]});
+      } else if (i >= parts_done) {
+        // These tables are changed in place, and their changes travel together when the step ends.
+        access_.add(generation, table, keys, updates, nullptr);
+      }
+    }
+    if (pushes_.empty()) return;
+    client->push(pushes_);
+    access_.note_change();
+  });
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,48 @@
+// ExactSteps::micro_batches(): one exact or local step.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "hemiola/runtime/loops/boundaries.h"
+
+namespace hemiola::runtime {
+
+class MicroBatchLoop {
+ public:
+  MicroBatchLoop(WorkerSlot& slot, EpochRecords& records, ProgramModel& model, StepMeeting& meeting,
+                 LocalSteps& local, Boundaries& boundaries, MeteredWorker& meter)
+      : slot_(slot),
+        records_(records),
+        model_(model),
+        meeting_(meeting),
+        local_(local),
+        boundaries_(boundaries),
+        meter_(meter) {}
+
+  std::optional<uint32_t> first(uint32_t count);
+  std::optional<uint32_t> next();
+  bool contribute(const Contribution& contribution);
+  std::span<const UpcomingMicroBatch> upcoming() const { return upcoming_; }
+
+ private:
+  void take_share();
+  void next_exact();
+  void end_step(steps::StepOutcome outcome);
+  bool meet(WorkerGeneration& generation);
+  void require_valid(const Contribution& contribution) const;
+
+  WorkerSlot& slot_;
+  EpochRecords& records_;
+  ProgramModel& model_;
+  StepMeeting& meeting_;
+  LocalSteps& local_;
+  Boundaries& boundaries_;
+  MeteredWorker& meter_;
+  const std::function<void()> save_before_end_ = [this] { boundaries_.save_alone(); };
+  std::optional<uint32_t> computing_;  // it awaits its contribute()
+  std::vector<UpcomingMicroBatch> upcoming_;
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,125 @@
+#include "hemiola/runtime/steps/program_model.h"
+
+#include <fmt/core.h>
+
+#include <cmath>
+#include <utility>
+
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
+#include "hemiola/runtime/steps/state_note.h"
+
+namespace hemiola::runtime {
+
+void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
+  const Instant start = generation.port.now();
+  try {
+    generation.port.call(call);
+  } catch (const Error& error) {
+    generation.fail(error);
+  }
+  generation.idle = generation.idle + (generation.port.now() - start);
+}
+
+void ProgramModel::fetch(WorkerGeneration& generation) {
+  node_ = generation.node.steps;
+  steps::FetchState fetch;
+  call_steps(generation, fetch);
+  fetched_ = std::move(fetch.snapshot);
+}
+
+// An emergency checkpoint already has the changes that the program makes between the start of a
+// step and its micro-batches, so begin_step() loads it once more.
+void ProgramModel::load(bool continues_loop) {
+  if (!fetched_) return;
+  StateNote note = decode_state_note(fetched_->note);
+  model_.load(fetched_->state.span());
+  outcome_ = std::move(note.last_step);
+  if (!note.is_in_step || !continues_loop) fetched_.reset();
+}
+
+void ProgramModel::begin_step(uint32_t micro_batches) {
+  load(false);
+  micro_batches_ = micro_batches;
+}
+
+void ProgramModel::end_step(steps::StepOutcome outcome) {
+  outcome_ = std::move(outcome);
+  micro_batches_ = 0;
+  ++steps_done_;
+}
+
+ProgramState ProgramModel::state() const {
+  steps::OpenStep open = steps_done_ < node_->open.step ? node_->previous : node_->open;
+  if (is_local()) open.step = steps_done_;
+  const StateNote note{digest_of(model_), std::move(open), micro_batches_ > 0 || fetched_,
+                       outcome_};
+  return {model_.state_file, model_.save(), encode_state_note(note)};
+}
+
+ProgramState ProgramModel::state_for_checkpoint() {
+  if (set_aside_) {
+    return {
+        model_.state_file, {set_aside_->parts.begin(), set_aside_->parts.end()}, set_aside_->note};
+  }
+  require_finite();
+  return state();
+}
+
+void ProgramModel::set_aside() {
+  const ProgramState now = state_for_checkpoint();
+  Copy copy{{}, now.note};
+  for (const auto& part : now.parts) copy.parts.emplace_back(part.begin(), part.end());
+  set_aside_ = std::move(copy);
+}
+
+uint64_t ProgramModel::hash() const {
+  if (model_.hash) return model_.hash();
+  uint64_t hash = 0;
+  for (const auto& part : model_.save()) hash = mix(hash, hash_bytes(part));
+  return hash;
+}
+
+std::string ProgramModel::name_of_non_finite_input() const {
+  for (size_t tensor = 0; tensor < outcome_.largest.size(); ++tensor) {
+    if (outcome_.largest[tensor] == steps::kNotFinite) return model_.tensors[tensor].name;
+  }
+  const std::span<const float> values = model_.averaged.values;
+  return is_local() && !vec().all_finite(values.data(), values.size()) ? "averaged.values" : "";
+}
+
+bool ProgramModel::last_step_was_finite() const {
+  const std::vector<double>& values = outcome_.totals.values;
+  return (values.empty() || std::isfinite(values[0])) && name_of_non_finite_input().empty();
+}
+
+void ProgramModel::require_finite() {
+  if (!exists()) return;
+  const std::string name =
+      model_.find_non_finite ? model_.find_non_finite() : name_of_non_finite_input();
+  if (name.empty()) {
+    finite_after_ = steps_done();
+    return;
+  }
+  const bool may_be_earlier = last_step_was_finite() && finite_after_;
+  throw Error(
+      fmt::format(
+          "training diverged: `{}` is NaN or infinite after step {}{}, so the model is not "
+          "saved; lower the learning rate, or look for extreme values in the data",
+          name, steps_done(),
+          may_be_earlier ? fmt::format(" (last found finite after step {})", *finite_after_) : ""),
+      ErrorCode::diverged);
+}
+
+std::span<float> ProgramModel::result(size_t tensor) const {
+  if (tensor >= model_.tensors.size()) {
+    throw Error(fmt::format("there is no tensor {}: the model has declared {}", tensor,
+                            model_.tensors.size()));
+  }
+  const bool is_used =
+      tensor < outcome_.largest.size() && outcome_.largest[tensor] != steps::kUnused;
+  return is_used ? node_->accumulator.result(tensor) : std::span<float>();
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,72 @@
+// The model that a program with steps keeps in its own memory, and how many steps it has taken.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/exact_steps.h"
+#include "hemiola/runtime/rows/borrowed_replicas.h"
+#include "hemiola/steps/calls.h"
+#include "hemiola/steps/node_steps.h"
+#include "hemiola/storage/program_state.h"
+
+namespace hemiola::runtime {
+
+// An error in the call fails the worker.
+void call_steps(WorkerGeneration& generation, steps::StepCall& call);
+
+class ProgramModel {
+ public:
+  ProgramModel(const BorrowedReplicas& replicas, Variables& variables) : replicas_(replicas) {
+    variables.add_counters("steps", steps_done_);
+  }
+
+  void declare(ExactModel model) { model_ = std::move(model); }
+  bool exists() const { return static_cast<bool>(model_.save); }
+  const ExactModel& declared() const { return model_; }
+  bool is_local() const { return exists() && replicas_.are_in_use(); }
+
+  uint64_t steps_done() const { return steps_done_; }
+  uint32_t micro_batches() const { return micro_batches_; }  // of the open step; 0 outside of one
+  void begin_step(uint32_t micro_batches);
+  void end_step(steps::StepOutcome outcome);
+  void skip_to(uint64_t steps) { steps_done_ = steps; }
+  const steps::StepOutcome& last_step() const { return outcome_; }
+  std::span<float> result(size_t tensor) const;
+
+  // A new process fetches the state from a node or a checkpoint, and loads it at its target.
+  void fetch(WorkerGeneration& generation);
+  void load(bool continues_loop);
+  ProgramState state() const;
+  // The state that was set aside, or else the current one. Throws Error unless it is finite.
+  ProgramState state_for_checkpoint();
+  void set_aside();
+  void drop_state_set_aside() { set_aside_.reset(); }
+
+  uint64_t hash() const;
+  bool last_step_was_finite() const;
+  void require_finite();
+
+ private:
+  struct Copy {
+    std::vector<std::vector<std::byte>> parts;
+    std::string note;
+  };
+
+  // What the engine itself can see: a result of the last step, or the averaged values.
+  std::string name_of_non_finite_input() const;
+
+  const BorrowedReplicas& replicas_;
+  ExactModel model_;
+  steps::NodeSteps* node_ = nullptr;
+  uint64_t steps_done_ = 0;
+  uint32_t micro_batches_ = 0;
+  steps::StepOutcome outcome_;
+  std::optional<steps::Snapshot> fetched_;
+  std::optional<Copy> set_aside_;
+  std::optional<uint64_t> finite_after_;  // steps_done() when the model was last found finite
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,138 @@
+#include "hemiola/runtime/steps/step_loop.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+namespace hemiola::runtime {
+
+std::optional<uint64_t> StepLoop::first(const void* handle, uint64_t count,
+                                        const std::string& data) {
+  if (count > UINT32_MAX) {
+    throw Error(fmt::format("a loop may have at most {} steps, not {}", UINT32_MAX, count));
+  }
+  leave();
+  boundaries_.before_collective("steps()");
+  loop_ = {.name = "steps()",
+           .arguments = fmt::format("{} steps{}", count, data.empty() ? "" : " (" + data + ")"),
+           .count = static_cast<uint32_t>(count)};
+  const bool joins = position_.target() && position_.joins();
+  ++loops_;
+  if (position_.target() && !continue_from_target()) return std::nullopt;
+  if (joins) boundaries_.pause();
+  // The program may have changed its model since the last loop, and the scheme must know that.
+  pause_is_due_ = model_.is_local() && !joins;
+  open_ = handle;
+  mark();
+  return begin_step();
+}
+
+bool StepLoop::continue_from_target() {
+  if (!position_.is_target_loop(loop_.name)) {
+    model_.skip_to(static_cast<uint64_t>(position_.recall(loop_.name).at(0)));
+    return false;
+  }
+  const Position::InnerLoop saved = boundaries_.arrive_in(loop_);
+  loop_.step = saved.step;
+  if (saved.has_ended() && (saved.step < saved.count || loop_.count <= saved.step)) {
+    boundaries_.end_loop(false);
+    return false;
+  }
+  if (position_.epoch() && loop_.count != saved.count) {
+    boundaries_.warn(fmt::format(
+        "the checkpoint was written after {} of the {} steps of a pass that now has {}, "
+        "so this pass may skip or repeat examples; to avoid that, change the data or the "
+        "batch size only after a checkpoint at the end of a pass",
+        saved.step, saved.count, loop_.count));
+  }
+  return true;
+}
+
+void StepLoop::before_micro_batches() {
+  operations_.require_outside_loops("micro_batches()");
+  if (!open_) throw Error("call micro_batches() in the body of a loop of steps()");
+}
+
+std::optional<uint64_t> StepLoop::next(const void* handle) {
+  if (handle != open_) {
+    throw Error(
+        "a loop of steps continues after the next epoch or another loop of steps has begun, so a "
+        "new process could not find its place in the data; begin a new loop in each epoch, and "
+        "combine data sets instead of nesting or zipping their loops");
+  }
+  operations_.require_outside_loops("the next step");
+  if (model_.steps_done() % model_.declared().check_every == 0 || !model_.last_step_was_finite()) {
+    model_.require_finite();
+  }
+  const bool has_stepped = model_.steps_done() > steps_before_iteration_;
+  ++loop_.step;
+  mark();
+  const auto attempt = [&](WorkerGeneration& generation) {
+    display_.after_step(generation, loop_, model_.last_step(),
+                        model_.is_local() ? local_.micro_batches_of_step() : 0);
+    if (const auto examples = local_.take_trained_examples()) replicas_.step(generation, *examples);
+  };
+  if (has_stepped) slot_.try_once(attempt, [this] { boundaries_.save_alone(); });
+  // The program expects the averaged model after a loop of local steps.
+  pause_is_due_ =
+      (has_stepped && model_.last_step().pause) || (model_.is_local() && loop_.step == loop_.count);
+  return begin_step();
+}
+
+void StepLoop::mark() {
+  steps_before_iteration_ = model_.steps_done();
+  boundaries_.mark(loop_);
+}
+
+std::optional<uint64_t> StepLoop::begin_step() {
+  if (pause_is_due_ || boundaries_.checkpoint_is_requested()) pause();
+  if (loop_.step >= loop_.count) return end(false), std::nullopt;
+  switch_to_local_steps_if_due();
+  return loop_.step;
+}
+
+void StepLoop::pause() {
+  operations_.run(
+      {.name = "a pause between two steps", .before_end = [this] { boundaries_.save_alone(); }});
+  if (!position_.here().loop) return boundaries_.stop_outside_loop();
+  mark();  // with the tally
+  if (operations_.wants_pause() && (loop_.step < loop_.count || position_.epoch()))
+    boundaries_.pause();
+}
+
+void StepLoop::end(bool by_break) {
+  open_ = nullptr;
+  const bool has_trained = loop_.step > 0 || model_.steps_done() > steps_before_iteration_;
+  loop_.result = {static_cast<double>(model_.steps_done())};
+  mark();
+  if (position_.epoch() || !has_trained) return boundaries_.pass_end_of_loop();
+  const bool has_boundaries = position_.here().loop.has_value();
+  by_break&& has_boundaries ? boundaries_.leave_loop() : boundaries_.end_loop(has_boundaries);
+}
+
+void StepLoop::leave(const void* handle) {
+  if (!open_ || handle != open_) return;
+  open_ = nullptr;
+  if (boundaries_.is_break()) end(true);
+}
+
+void StepLoop::switch_to_local_steps_if_due() {
+  if (!sync_.averages() || model_.is_local()) return;
+  const AverageOptions& options = sync_.average;
+  const double planned =
+      double{1} * loop_.count * (position_.epoch() ? position_.epoch()->count : 1);
+  const double warm_start =
+      std::min<double>(std::round(options.warm_start * planned), options.warm_start_limit);
+  if (options.rule.kind == AverageRule::Kind::diloco &&
+      static_cast<double>(model_.steps_done()) < warm_start)
+    return;
+  replicas_.switch_to_local_steps();
+  meeting_.compare_models_next();
+  operations_.run({.name = "the start of local steps", .work = [](WorkerGeneration& generation) {
+                     generation.node.steps->accumulator.release_memory();
+                   }});
+}
+
+}  // namespace hemiola::runtime
