@@ -10,6 +10,7 @@ import pytest
 import scipy.sparse
 from conftest import clicks, command, ratings
 from hemiola import Recommender
+from hemiola._estimators import training
 from sklearn.datasets import load_digits
 
 pytestmark = pytest.mark.filterwarnings("error", "ignore:the model has learnt nothing")
@@ -179,13 +180,13 @@ def test_the_default_fit_ends_by_training_on_all_data(name):
 
 def test_an_interrupted_refit_keeps_the_model_of_the_first_training(monkeypatch):
     def train_once(*arguments):
-        monkeypatch.setattr(hm._program, "train", interrupt)
+        monkeypatch.setattr(training, "train", interrupt)
         return train(*arguments)
 
     def interrupt(*_):
         raise KeyboardInterrupt
-    expected, train = Recommender(refit=False).fit(CLICKS), hm._program.train
-    monkeypatch.setattr(hm._program, "train", train_once)
+    expected, train = Recommender(refit=False).fit(CLICKS), training.train
+    monkeypatch.setattr(training, "train", train_once)
     with pytest.warns(UserWarning, match="interrupted"):
         assert (values(Recommender().fit(CLICKS)) == values(expected)).all()
 

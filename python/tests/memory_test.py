@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 import scipy.sparse
 from conftest import clicks, ratings, wait_until
+from hemiola._estimators import training
 
 
 def with_wide_indices(dense):
@@ -47,7 +48,7 @@ def fit_vectors(name, refit=False, **settings):
 @pytest.mark.parametrize("name", FITS)
 def test_a_fit_in_memory_needs_no_executable_and_learns_the_same_vectors(monkeypatch, name, held):
     from_executable = fit_vectors(name, **{"data.hold_out": held, "data.cache": ""})
-    monkeypatch.setattr(hm._program, "PROGRAM", "/bin/false")
+    monkeypatch.setattr(training, "PROGRAM", "/bin/false")
     assert fit_vectors(name, **{"data.hold_out": held}) == from_executable
     with pytest.raises(hm.Error):
         fit_vectors(name, **{"data.cache": ""})
@@ -96,7 +97,7 @@ def test_ctrl_c_before_the_first_step_keeps_the_earlier_model(monkeypatch):
     before = model.run_
     monkeypatch.setattr(threading.Thread, "start", lambda _: None)  # simulates slow loading
     polls = [KeyboardInterrupt, AssertionError("it still waits")]
-    monkeypatch.setattr(hm._program.EventReader, "poll", unittest.mock.Mock(side_effect=polls))
+    monkeypatch.setattr(training.EventReader, "poll", unittest.mock.Mock(side_effect=polls))
     with pytest.raises(KeyboardInterrupt):
         model.fit(clicks())
     assert model.run_ is before
