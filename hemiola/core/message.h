@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 35;
+inline constexpr uint16_t kWireVersion = 36;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 
@@ -106,9 +106,14 @@ enum class Kind : uint16_t {
   revoke_lease = 0x0514,         // the leader asks a node to give assigned micro-batches back
   lease_returned = 0x0515,       // the answer to revoke_lease
   begin_sum = 0x0520,            // all micro-batches are computed, so the all-reduce begins
-  partial_sum = 0x0521,          // one node's sum of a chunk of the gradient
+  partial_sum = 0x0521,          // one machine's sum of a chunk of the gradient
   summed_chunk = 0x0522,         // the total of a chunk over all nodes
   has_result = 0x0523,           // the node has the result of the step
+  sums_ready = 0x0524,           // the other nodes of the machine may read the sender's sums
+  slice_ready = 0x0525,          // they may copy the sender's slice of the result
+  slice_copied = 0x0526,         // the answer to slice_ready
+  memory_address = 0x0527,       // where the sender's shared memory is
+  memory_addresses = 0x0528,     // the same of all nodes, from the leader
   send_state = 0x0530,           // tells a node to send its state to other nodes
   state_chunk = 0x0531,
   state_chunk_received = 0x0532,
@@ -126,6 +131,10 @@ enum class Kind : uint16_t {
 constexpr StateMachineId machine_of(Kind kind) {
   return static_cast<StateMachineId>(static_cast<uint16_t>(kind) >> 8);
 }
+
+// Whether the body may refer to memory that its sender changes once the message has been answered,
+// or once its generation has ended.
+constexpr bool borrows_body(Kind kind) { return kind == Kind::partial_sum; }
 
 // The position of a message in its stream (core/streams.h).
 struct StreamHead {
