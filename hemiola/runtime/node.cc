@@ -147,6 +147,8 @@ NodeLink Node::link_for_cluster() {
   const auto sample_workers = [this] {
     std::vector<WorkerSample> samples;
     for (const auto& worker : workers_) samples.push_back(worker->meter.sample());
+    // A device that hangs is treated as a program that hangs.
+    if (state_ && state_->waits_for_device()) samples[0].state = WorkerSample::State::computing;
     return samples;
   };
   return {.lacks_model = [this] { return state_->lacks_model(); },

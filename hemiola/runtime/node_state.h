@@ -72,6 +72,7 @@ class NodeState {
   // whether the job stopped early.
   // REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
+  bool waits_for_device() const { return steps_ && steps_->waits_for_device; }
 
  private:
   void end_generation();

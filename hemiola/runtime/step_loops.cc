@@ -512,7 +512,7 @@ void StepLoops::require_valid(const Contribution& contribution) const {
   }
   for (size_t t = 0; t < model_.tensors.size() && !is_local(); ++t) {
     const size_t size = contribution.tensors[t].size();
-    if (size == 0 || size == model_.tensors[t].size) continue;
+    if (size == 0 || size == (contribution.device ? 1 : model_.tensors[t].size)) continue;
     throw Error(fmt::format("the contribution to `{}` has {} values, but was declared with {}",
                             model_.tensors[t].name, size, model_.tensors[t].size));
   }

@@ -36,6 +36,9 @@ class Accumulator {
   // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);
+  // In place of add(), a device may write the sums of the tensors that are marked.
+  std::span<std::byte> sums() const { return {sums_.data(), size() * bytes_per_value()}; }
+  void mark_summed(size_t tensor) { has_sum_[tensor] = true; }
   // Does not touch the values, because the next add() overwrites them.
   void clear();
   // Afterwards result() may still be read, but may hold zeros.

@@ -25,11 +25,7 @@ struct NodeSteps {
   }
   NodeSteps(const NodeSteps&) = delete;
 
-  const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what) {
-    const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
-    return added.emplace_back(index, what.examples, weight, what.values,
-                              accumulator.add(what.tensors, weight, open.ranges, micro_batches));
-  }
+  const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what);
 
   const Options options;
   Accumulator accumulator;
@@ -42,6 +38,8 @@ struct NodeSteps {
 
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
+  std::shared_ptr<DeviceSum> device;    // has the sum of `added` instead, if it is set
+  bool waits_for_device = false;        // for the hang detector
   // Set while the accumulator has the whole result of the open step.
   std::optional<StepOutcome> uncommitted;
   OpenStep previous;      // a program may still be in it
@@ -51,6 +49,9 @@ struct NodeSteps {
   LocalPlanning planning;
   // By step, from the program's current step on.
   std::map<uint64_t, Share> shares;
+
+ private:
+  std::vector<Exponent> add_on_device(const Contribution& what, double weight, uint32_t terms);
 };
 
 }  // namespace hemiola::steps

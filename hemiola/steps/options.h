@@ -20,6 +20,13 @@ enum class Sabotage : uint8_t {
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after a membership change, local steps are planned a second time
   keeps_revoked_lease,  // a node adds leased micro-batches that the leader has taken back
+  // With sums on a device:
+  repeats_onto_old_sum,  // the sum is not cleared when a step is repeated
+  sums_before_download,  // the all-reduce does not wait for the download
+  reuses_download,       // a download of an earlier generation stands in for a new one
+  overlaps_downloads,    // a new download does not wait for that of an earlier generation
+  hides_hung_device,     // a node that waits for its device does not count as holding up the job
+  never_downloads,       // a node keeps its sum on the device although it is not alone
 };
 
 // Tests change these values, so that a small job behaves like a large one.

@@ -8,6 +8,8 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
                                    const std::vector<NodeId>& members, ClusterLink cluster)
     : steps_(steps),
       self_(self),
+      is_alone_(members.size() == 1),
+      download_(steps),
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
       sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.accumulator) {
   steps.is_receiving_state = false;
@@ -22,18 +24,19 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
     on_message(arrived->envelope, now, out);
   } else if (const auto* posted = std::get_if<CallPosted>(&event)) {
     call_ = static_cast<StepCall*>(posted->call);
-  } else if (std::holds_alternative<TimerFired>(event) && coordinator_) {
-    coordinator_->on_timer(now, out);
+  } else if (const auto* fired = std::get_if<TimerFired>(&event)) {
+    if (fired->tag == SumDownload::kTimerTag) {
+      if (download_.on_timer(now, out)) begin_all_reduce(out);
+    } else if (coordinator_) {
+      coordinator_->on_timer(now, out);
+    }
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     if (std::holds_alternative<JobStarted>(*notice)) send_status(out);
     if (std::holds_alternative<JobOver>(*notice)) call_ = nullptr;
   }
 
   keep_received_state(out);
-  if (sum_.take_finished()) {
-    steps_.uncommitted = std::move(outcome_of_sum_);
-    out.send(kLeader, Kind::has_result, {});
-  }
+  if (sum_.take_finished()) report_result(out);
   if (call_ && failure_) {
     out.complete(*std::exchange(call_, nullptr), failure_->why,
                  failure_->model_is_lost ? ErrorCode::state_lost : ErrorCode::invalid_input);
@@ -73,7 +76,7 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::local_step_plan:
       return on_plan(decode<LocalStepPlan>(message.body));
     case Kind::begin_sum:
-      return on_begin_sum(decode<StepOutcome>(message.body), out);
+      return on_begin_sum(decode<StepOutcome>(message.body), now, out);
     case Kind::partial_sum:
       return sum_.on_partial_sum(message.body, out);
     case Kind::summed_chunk:
@@ -108,11 +111,27 @@ void StepStateMachine::on_open_step(OpenStep open) {
   knows_open_step_ = true;
 }
 
-void StepStateMachine::on_begin_sum(StepOutcome outcome, Outbox& out) {
+void StepStateMachine::on_begin_sum(StepOutcome outcome, Instant now, Outbox& out) {
   require_well_formed(outcome.largest.size() == steps_.options.tensors.size());
   steps_.uncommitted.reset();
   assignment_.reset();
   outcome_of_sum_ = std::move(outcome);
+  if (steps_.added.empty() || !steps_.device) {
+    begin_all_reduce(out);
+  } else if (is_alone_ || steps_.options.tuning.sabotage == Sabotage::never_downloads) {
+    outcome_of_sum_.totals.is_on_device = true;
+    report_result(out);
+  } else {
+    download_.begin(now, out);
+  }
+}
+
+void StepStateMachine::report_result(Outbox& out) {
+  steps_.uncommitted = std::move(outcome_of_sum_);
+  out.send(kLeader, Kind::has_result, {});
+}
+
+void StepStateMachine::begin_all_reduce(Outbox& out) {
   sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), out);
 }
 

@@ -7,7 +7,7 @@
 //      from a sum. So a node *claims* a micro-batch from the leader before adding it to its
 //      accumulator, unless it has a lease (lease.h).
 //   3. When all are added, the leader checks the fixed-point ranges (fixed_point.h), and the nodes
-//      all-reduce their sums (chunked_sum.h).
+//      all-reduce their sums (chunked_sum.h), after fetching those on devices (sum_download.h).
 //   4. When all nodes have the result, the leader *opens* the next step, which commits this one.
 //      Only then do the programs see the result.
 //
@@ -31,6 +31,7 @@
 #include "hemiola/steps/coordinator.h"
 #include "hemiola/steps/lease.h"
 #include "hemiola/steps/node_steps.h"
+#include "hemiola/steps/sum_download.h"
 
 namespace hemiola::steps {
 
@@ -46,7 +47,9 @@ class StepStateMachine : public StateMachine {
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
-  void on_begin_sum(StepOutcome outcome, Outbox& out);
+  void on_begin_sum(StepOutcome outcome, Instant now, Outbox& out);
+  void begin_all_reduce(Outbox& out);
+  void report_result(Outbox& out);
   void on_assignment(Assignment assignment);
   void on_lease_revoked(Outbox& out);
   void send_reports(Outbox& out);
@@ -62,6 +65,8 @@ class StepStateMachine : public StateMachine {
 
   NodeSteps& steps_;
   const NodeId self_;
+  const bool is_alone_;
+  SumDownload download_;
   Streams streams_;
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;

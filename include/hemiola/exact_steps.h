@@ -34,6 +34,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -42,6 +43,7 @@
 
 namespace hemiola {
 
+class DeviceSum;
 namespace runtime {
 class StepLoops;
 }
@@ -113,6 +115,9 @@ struct Contribution {
   // Any numbers, such as the loss. StepTotals has their weighted means. The first one is reported
   // as the training loss.
   std::vector<double> values = {};
+  // If set, this adds the values (device_sum.h), and each used entry of `tensors` is only their
+  // largest magnitude, or NaN if any is NaN.
+  std::shared_ptr<DeviceSum> device = nullptr;
 };
 
 // The totals over all micro-batches of a step. `values` are weighted means. The totals of a local
@@ -122,6 +127,9 @@ struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;
   std::vector<double> values;
+  // The job's only node has summed on a device, so nothing was downloaded, and result() has no
+  // valid values. A result is sum * (1.0 / scale / weight), without the weight unless `averaged`.
+  bool is_on_device = false;
 };
 
 // A micro-batch of the current step (steps_ahead is 0) or of the next one (1).

@@ -171,10 +171,34 @@ void declare_exact_steps(Self self,
                            std::move(find_non_finite));
 }
 
+// nanobind's own conversion of a shared_ptr would take the GIL when the engine drops its copy.
+struct SharedDeviceLink {
+  std::shared_ptr<DeviceLink> link;
+};
+
+void bind_device_link(nb::module_& m, nb::class_<PythonWorker>& worker) {
+  using Link = const SharedDeviceLink&;
+  const nb::call_guard<nb::gil_scoped_release> without_gil;
+  nb::class_<SharedDeviceLink>(m, "DeviceLink")
+      .def(
+          "wait_for_request", [](Link self) { return self.link->wait_for_request(); }, without_gil)
+      .def("end_download", [](Link self) { self.link->end_download(); })
+      .def("close", [](Link self) { self.link->close(); })
+      .def("write", [](Link self, size_t offset, nb::handle sums) {
+        const PythonBuffer buffer(sums);
+        const nb::gil_scoped_release released;
+        self.link->write(offset, buffer.bytes());
+      });
+  worker.def("device_link", [](Self self, nb::object add) {
+    return SharedDeviceLink{self.device_link(std::move(add))};
+  });
+}
+
 bool contribute(Self self, const nb::list& tensors, uint64_t examples, double weight,
-                std::vector<double> values) {
+                std::vector<double> values, const SharedDeviceLink* device) {
   std::list<PythonBuffer> buffers;
   Contribution contribution{.examples = examples, .weight = weight, .values = std::move(values)};
+  if (device) contribution.device = device->link;
   for (const nb::handle tensor : tensors) {
     std::span<const float>& floats = contribution.tensors.emplace_back();
     if (tensor.is_none()) continue;
@@ -193,7 +217,7 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker
       .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
            nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(), nb::arg())
-      .def("contribute", contribute);
+      .def("contribute", contribute, nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none());
   worker.def("steps", [](Self self, uint64_t count, const std::string& data) {
     return self.open_loop([&](Run&) { return self.exact().steps(count, data); }, kSameValue);
   });
@@ -209,6 +233,9 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker.def("step_totals", [](Self self) {
     const StepTotals totals = self.call([&](Run&) { return self.exact().totals(); });
     return nb::make_tuple(totals.examples, totals.weight, totals.values);
+  });
+  worker.def("is_on_device", [](Self self) {
+    return self.call([&](Run&) { return self.exact().totals().is_on_device; });
   });
   worker.def("upcoming", [](Self self) {
     nb::list pairs;
@@ -250,6 +277,7 @@ void bind_run(nb::module_& m) {
              [](Self self, const std::string& text) { self.fail(std::runtime_error(text)); });
   bind_operations(worker);
   bind_exact_steps(worker);
+  bind_device_link(m, worker);
   bind_tables(m, worker);
 
   m.def("hash_bytes", [](nb::handle object) {

@@ -179,6 +179,21 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
   call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });
 }
 
+std::shared_ptr<DeviceLink> PythonWorker::device_link(nb::object add) {
+  return std::make_shared<DeviceLink>(
+      [this, function = keep(std::move(add))](std::span<const DeviceSum::Factors> factors,
+                                              bool is_first) {
+        call_back([&] {
+          nb::list weights, scales;
+          for (const auto& [weight, scale] : factors) {
+            weights.append(weight);
+            scales.append(scale);
+          }
+          function(weights, scales, is_first);
+        });
+      });
+}
+
 ExactSteps& PythonWorker::exact() {
   if (!exact_) throw Error("this run has no exact steps");
   return *exact_;

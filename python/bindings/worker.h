@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "hemiola/run.h"
+#include "python/bindings/device_link.h"
 #include "python/bindings/event_queue.h"
 #include "python/bindings/parts.h"
 
@@ -144,6 +145,9 @@ class PythonWorker {
   // As Run::exact_steps(). `save` returns a sequence of buffers, and `hash` may be None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash,
                            nb::object find_non_finite);
+  // `add` gets the lists of weights and of scales, and `is_first`. Close the link before this
+  // worker.
+  std::shared_ptr<DeviceLink> device_link(nb::object add);
   // Throws Error before declare_exact_steps().
   ExactSteps& exact();
   // REQUIRES: a call of the engine is in progress.

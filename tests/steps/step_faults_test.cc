@@ -48,6 +48,16 @@ class FaultyJob {
     return *this;
   }
 
+  // In three jobs of four, some or all processes sum on devices whose downloads are late.
+  FaultyJob& with_devices() {
+    device_share_ = static_cast<double>(seed_ % 4) / 3;
+    return *this;
+  }
+  FaultyJob& with_hung_device() {
+    hung_instance_ = 1 + seed_ % nodes_;
+    return *this;
+  }
+
   // Runs the job and describes the first violation, or returns an empty string.
   std::string run(Observations expected, Tally& tally) {
     world_.emplace(world_options());
@@ -110,18 +120,19 @@ class FaultyJob {
   }
 
   Config config() {
-    return {.nodes = static_cast<int>(nodes_),
-            .scheme = training_.scheme,
-            .settings = {"cluster.max_nodes=" + std::to_string(kMaxNodes)},
-            .writes_files = false,
-            .output = {.quiet = true, .log = nullptr},
-            .listener =
-                [this](const RunEvent& event) {
-                  if (const auto* end = std::get_if<RunFinished>(&event))
-                    was_stopped_ |= end->ended_early;
-                },
-            .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
-            .simulation = {.ns_per_example = 1e6}};
+    return {
+        .nodes = static_cast<int>(nodes_),
+        .scheme = training_.scheme,
+        .settings = {"cluster.max_nodes=" + std::to_string(kMaxNodes), "cluster.hang_limit_s=60"},
+        .writes_files = false,
+        .output = {.quiet = true, .log = nullptr},
+        .listener =
+            [this](const RunEvent& event) {
+              if (const auto* end = std::get_if<RunFinished>(&event))
+                was_stopped_ |= end->ended_early;
+            },
+        .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
+        .simulation = {.ns_per_example = 1e6}};
   }
 
   // The links are slow enough that a large share of the faults hits a sum, a commit or a transfer.
@@ -176,10 +187,21 @@ class FaultyJob {
     return faults;
   }
 
+  Training training_of(const Process& process) const {
+    Training training = training_;
+    const uint64_t seed = mix(seed_, process.instance);
+    training.device_hangs = process.instance == hung_instance_;
+    if (training.device_hangs || Random(seed).chance(device_share_)) training.device_seed = seed;
+    return training;
+  }
+
   std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> start_process(NodeId id) {
     Process& process = processes_.emplace_back(id, processes_.size() + 1);
     process.node = std::make_unique<runtime::SimulatedNode>(
-        setup_, [this, &process](Run& run) { run_training_program(run, training_, process.seen); },
+        setup_,
+        [this, &process](Run& run) {
+          run_training_program(run, training_of(process), process.seen);
+        },
         runtime::SimulatedNode::Options{
             .cluster = runtime::simulated_cluster(setup_.engine(), id, process.instance),
             .attachment = {.flags = setup_.flags,
@@ -245,6 +267,8 @@ class FaultyJob {
   const runtime::NodeSetup setup_;
   std::vector<Instant> kill_times_;  // the next one is last
   Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
+  double device_share_ = 0;
+  uint64_t hung_instance_ = 0;
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
   bool has_lost_swapped_weights_ = false;
@@ -260,7 +284,7 @@ TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) 
   for (const uint64_t seed : all_seeds) {
     const std::string replay_hint = replay(seed);
     const std::string wrong =
-        FaultyJob(seed, Sabotage::none, all_seeds.size() == 1).run(expected, tally);
+        FaultyJob(seed, Sabotage::none, all_seeds.size() == 1).with_devices().run(expected, tally);
     EXPECT_EQ(wrong, "") << replay_hint;
     if (!wrong.empty() && ++failures == 10) return;
   }
@@ -312,6 +336,34 @@ TEST(StepFaults, Each_deliberate_defect_is_caught) {
   }
 }
 
+TEST(StepFaults, Each_defect_in_fetching_sums_from_devices_is_caught) {
+  const Observations expected = train_alone({});
+  for (const Sabotage sabotage :
+       {Sabotage::repeats_onto_old_sum, Sabotage::sums_before_download, Sabotage::reuses_download,
+        Sabotage::overlaps_downloads, Sabotage::never_downloads}) {
+    Tally tally;
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 300 && !is_caught; ++seed) {
+      is_caught = !FaultyJob(seed, sabotage, false).with_devices().run(expected, tally).empty();
+    }
+    EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
+  }
+}
+
+TEST(StepFaults, A_device_that_hangs_costs_only_its_node) {
+  const Observations expected = train_alone({});
+  Tally tally, of_control;
+  bool is_caught = false;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    EXPECT_EQ(FaultyJob(seed, Sabotage::none, false).with_hung_device().run(expected, tally), "")
+        << seed;
+    FaultyJob control(seed, Sabotage::hides_hung_device, false);
+    is_caught = is_caught || !control.with_hung_device().run(expected, of_control).empty();
+  }
+  EXPECT_GE(tally.finished, 18u);
+  EXPECT_TRUE(is_caught);
+}
+
 const Training kManyMicroBatches{.micro_batches = 19};
 
 TEST(StepFaults, Leased_micro_batches_count_once_whatever_fails) {
@@ -321,7 +373,7 @@ TEST(StepFaults, Leased_micro_batches_count_once_whatever_fails) {
   for (const uint64_t seed : all_seeds) {
     const std::string replay_hint = replay(seed);
     FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, kManyMicroBatches);
-    ASSERT_EQ(job.with_leases().run(expected, tally), "") << replay_hint;
+    ASSERT_EQ(job.with_leases().with_devices().run(expected, tally), "") << replay_hint;
   }
   EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
 }

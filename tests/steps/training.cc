@@ -10,6 +10,7 @@
 
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
+#include "tests/steps/simulated_device.h"
 
 namespace hemiola::test {
 namespace {
@@ -29,6 +30,9 @@ class Trainer {
   Trainer(Run& run, const Training& training, Observations& seen)
       : run_(run), training_(training), seen_(seen), exact_(run.exact_steps(declaration())) {
     run.state("best", best_);
+    if (training.device_seed == 0) return;
+    device_ = std::make_shared<SimulatedDevice>(declaration().tensors, training.device_seed,
+                                                training.device_hangs);
   }
 
   void train() {
@@ -104,17 +108,26 @@ class Trainer {
     std::vector<float> counts(training_.micro_batches);
     counts[index] = 1;
     const std::span<const float> all(gradient);
-    const bool counted = exact_.contribute(
-        {.tensors = {all, counts, all.first(random.chance(0.1) ? kRareWeights : 0)},
-         .examples = kExamplesPerMicroBatch,
-         .weight = static_cast<double>(1 + random.below(9)),
-         .values = {loss}});
+    Contribution contribution{
+        .tensors = {all, counts, all.first(random.chance(0.1) ? kRareWeights : 0)},
+        .examples = kExamplesPerMicroBatch,
+        .weight = static_cast<double>(1 + random.below(9)),
+        .values = {loss},
+        .device = device_};
+    if (device_) device_->take(contribution);
+    const bool counted = exact_.contribute(contribution);
     if (exact_.is_local()) {
       seen_.trained_locally.emplace_back(step, index);
       own_gradient_.assign(gradient.begin(), gradient.end());
     }
     ++seen_.computed;
     seen_.rejected += !counted;
+  }
+
+  std::vector<float> result(Tensor tensor) const {
+    const auto values = exact_.result(tensor);
+    if (values.empty() || !exact_.totals().is_on_device) return {values.begin(), values.end()};
+    return device_->result(tensor, exact_.totals().weight);
   }
 
   void update(std::span<const float> gradient) {
@@ -147,15 +160,15 @@ class Trainer {
     if (exact_.is_local()) return take_local_step();
     const uint64_t step = exact_.steps_done();
     for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
-    const auto counts = exact_.result(kCounts);
+    const auto counts = result(kCounts);
     if (!exact_.is_up_to_date()) {
       ++seen_.replayed_steps;
     } else if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
     seen_.has_stepped = exact_.is_up_to_date();
-    update(exact_.result(kDense));
-    const auto rare = exact_.result(kRare);
+    update(result(kDense));
+    const auto rare = result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
     after_step();
     observe(fmt::format("step {}", step), hash_bytes(bytes()));
@@ -194,6 +207,7 @@ class Trainer {
   Model model_;
   std::vector<float> own_gradient_;  // in a local step
   double best_ = 1e9;
+  std::shared_ptr<SimulatedDevice> device_;
   ExactSteps exact_;
 };
 

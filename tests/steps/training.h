@@ -33,6 +33,8 @@ struct Training {
   // Called after each exact step with an up-to-date model, with the number of steps so far and the
   // model's first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
+  uint64_t device_seed = 0;  // unless it is 0, the process sums on a SimulatedDevice
+  bool device_hangs = false;
 };
 
 // What one process has seen while its model was up to date. That of a joining process is not, until

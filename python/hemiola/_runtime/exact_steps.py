@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from .._core import DeviceLink
 from .engine import Engine
 
 
@@ -34,14 +35,22 @@ class ExactSteps:
         return self._engine.loop("micro_batches", count)
 
     def contribute(self, tensors: Iterable[Any], examples: int, weight: float = -1,
-                   values: Iterable[float] = ()) -> bool:
+                   values: Iterable[float] = (), device: DeviceLink | None = None) -> bool:
         """Returns False if another worker was faster.
 
         Each tensor is a contiguous float32 buffer, or None if unused. A negative `weight` stands
         for `examples`. The first of `values` is reported as the loss.
         """
         return self._engine.call("contribute", list(tensors), int(examples), float(weight),
-                                 [float(value) for value in values])
+                                 [float(value) for value in values], device)
+
+    def device_link(self, add: Callable[[list[float], list[float], bool], None]) -> DeviceLink:
+        """Makes a DeviceSum (python/bindings/device_link.h). Close it before the run ends."""
+        return self._engine.call("device_link", add)
+
+    @property
+    def is_on_device(self) -> bool:
+        return self._engine.call("is_on_device")
 
     def result(self, tensor: int) -> np.ndarray | None:
         """The last step's result for a tensor, or None if no micro-batch has used it.

@@ -1,0 +1,47 @@
+#include "hemiola/steps/node_steps.h"
+
+#include <bit>
+#include <limits>
+
+#include "hemiola/device_sum.h"
+#include "hemiola/error.h"
+
+namespace hemiola::steps {
+
+const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
+                                       const Contribution& what) {
+  if (!added.empty() && what.device != device) {
+    throw Error("a worker's contributions to one step must all have the same `device`");
+  }
+  device = what.device;
+  const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
+  return added.emplace_back(
+      index, what.examples, weight, what.values,
+      device ? add_on_device(what, weight, micro_batches)
+             : accumulator.add(what.tensors, weight, open.ranges, micro_batches));
+}
+
+std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double weight,
+                                               uint32_t terms) {
+  std::vector<Exponent> largest(what.tensors.size(), kUnused);
+  std::vector<DeviceSum::Factors> factors(what.tensors.size());
+  for (size_t t = 0; t < factors.size(); ++t) {
+    if (what.tensors[t].empty()) continue;
+    factors[t].weight = options.tensors[t].averaged ? static_cast<float>(weight) : 1;
+    if (factors[t].weight == 0) continue;
+    // Rounding is monotonic, so the largest value also gives the largest product.
+    const auto bits = std::bit_cast<uint32_t>(what.tensors[t][0] * factors[t].weight);
+    largest[t] = static_cast<Exponent>(bits >> 23 & 0xff);
+    if (largest[t] == kNotFinite) {
+      factors[t].scale = std::numeric_limits<float>::quiet_NaN();
+    } else if (options.precision == SumPrecision::fixed64) {
+      factors[t].scale = static_cast<float>(1 / open.ranges[t].unit(terms));
+    }
+    accumulator.mark_summed(t);
+  }
+  const bool keeps = options.tuning.sabotage == Sabotage::repeats_onto_old_sum && open.repeats > 0;
+  device->add(factors, added.empty() && !keeps);
+  return largest;
+}
+
+}  // namespace hemiola::steps
