@@ -146,8 +146,10 @@ EXCEPTIONS = {
     "hemiola/steps/fixed_point.cc": "tested in accumulator_test.cc",
     "hemiola/steps/meeting.cc": "tested in a job: tests/steps",
     "hemiola/steps/messages.cc": "tested in a job: tests/steps",
+    "hemiola/steps/node_steps.cc": "tested in a job: tests/steps",
     "hemiola/steps/state_machine.cc": "tested in a job: tests/steps",
     "hemiola/steps/state_transfer.cc": "tested in a job: tests/steps",
+    "hemiola/steps/sum_download.cc": "tested in a job: tests/steps",
     "hemiola/steps/sum_simd.cc": "tested in accumulator_test.cc",
     "hemiola/table/access/call_poster.cc": "needs other nodes: tests/tables/table_survival_test.cc",
     "hemiola/table/access/rotated_access.cc":

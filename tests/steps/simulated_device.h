@@ -66,8 +66,9 @@ class SimulatedDevice : public DeviceSum {
   // The engine's polls are the device's clock. 70 of them take about 40 ms.
   bool is_downloading() override {
     downloads_.remove_if([this](Download& download) {
-      if (hangs_ || download.polls_left-- > 0) return false;
+      if ((hangs_ && completed_ == 2) || download.polls_left-- > 0) return false;
       std::memcpy(download.to.data(), download.sums.data(), download.to.size());
+      ++completed_;
       return true;
     });
     return !downloads_.empty();
@@ -87,7 +88,8 @@ class SimulatedDevice : public DeviceSum {
   };
 
   Random random_;
-  const bool hangs_;
+  const bool hangs_;  // in its third download
+  int completed_ = 0;
   std::vector<Tensor> tensors_;
   std::vector<uint64_t> sums_;
   std::list<Download> downloads_;

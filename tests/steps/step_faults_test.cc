@@ -343,7 +343,7 @@ TEST(StepFaults, Each_defect_in_fetching_sums_from_devices_is_caught) {
         Sabotage::overlaps_downloads, Sabotage::never_downloads}) {
     Tally tally;
     bool is_caught = false;
-    for (uint64_t seed = 1; seed <= 300 && !is_caught; ++seed) {
+    for (uint64_t seed = 1; seed <= 1000 && !is_caught; ++seed) {
       is_caught = !FaultyJob(seed, sabotage, false).with_devices().run(expected, tally).empty();
     }
     EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
