@@ -3,4 +3,5 @@
 #pragma once
 
 #include "hemiola/core/random.h"
+#include "hemiola/device_sum.h"
 #include "hemiola/run.h"

@@ -65,7 +65,6 @@ def main(scheme):
                                   for x, y in run.shard(data)))
         run.checkpoint()
     run.save("model.safetensors")
-    model.first[1].num_batches_tracked.zero_()  # each node counts its own
     result = {"hash": hash_of(model), "steps": scheduler.last_epoch, "history": run.history[-1]}
     Path(f"result.{os.getpid()}.json").write_text(json.dumps(result))
 

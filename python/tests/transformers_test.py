@@ -231,8 +231,8 @@ def test_train_takes_the_keys_to_ignore_by_position():
 
 
 def test_the_default_training_arguments_are_checked_too(monkeypatch):
-    monkeypatch.setattr(transformers.TrainingArguments, "n_gpu", 2)
-    with pytest.raises(hemiola.Error, match="more than one GPU"):
+    monkeypatch.setattr(transformers.TrainingArguments, "world_size", 2)
+    with pytest.raises(hemiola.Error, match="a process group"):
         program.Trainer(torch.nn.Linear(1, 1))
 
 

@@ -99,7 +99,8 @@ class Strategy(SingleDeviceStrategy):
     """Makes a Lightning Trainer a node of a Hemiola job, which it joins in fit().
 
     Args:
-        device: The one device of this process. The default is the first one of the accelerator.
+        device: The one device of this process. With devices=1 the default is
+            hemiola.torch.device().
         seed: Decides the order of the data, augmentation and dropout.
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
         options: Further arguments of hemiola.torch.join(), such as `folder` or `on_event`.
@@ -134,7 +135,9 @@ class Strategy(SingleDeviceStrategy):
     def root_device(self) -> torch.device:
         if self._has_own_device or not self.parallel_devices:
             return self._root_device
-        return self.parallel_devices[0]
+        # For devices=1, Lightning chooses the first accelerator in every process.
+        chosen = self.parallel_devices[0]
+        return hemiola_torch.device() if chosen.type != "cpu" and not chosen.index else chosen
 
     @property
     def is_global_zero(self) -> bool:

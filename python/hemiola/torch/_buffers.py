@@ -10,17 +10,18 @@ After each micro-batch the buffers are restored, and their changes are summed li
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
-import numpy as np
 import torch
 from torch.nn.modules.batchnorm import _NormBase
 from torch.nn.modules.instancenorm import _InstanceNorm
 from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
-from ._gradients import as_float32_array
+from ._devices.transfers import copy_all, largest_magnitudes, numbers, upload
+from ._sums import Results
 
 
 @dataclass
@@ -38,20 +39,25 @@ class _Buffer:
     def is_counter(self) -> bool:
         return self.before.numel() == 1 and self.before.dtype in (torch.int32, torch.int64)
 
-    def change(self) -> torch.Tensor:
-        if self.before.dtype in (torch.float32, torch.float64, torch.int32, torch.int64):
-            change = self.tensor.detach() - self.before
-        else:
-            change = self.tensor.detach().float() - self.before.float()
-        if math.isfinite(change.sum()):  # the usual case, which needs only one more operation
-            return change
+    def change(self) -> torch.Tensor | None:
+        """Returns None if it can tell without a wait that there is none."""
+        now, before = self.tensor.detach(), self.before
+        if now.is_cpu and torch.equal(now, before):
+            return None
+        if before.dtype not in (torch.float32, torch.float64, torch.int32, torch.int64):
+            now, before = now.float(), before.float()
+        if not now.is_floating_point():
+            return (now - before).float()
+        return (now - before).masked_fill_(now == before, 0)  # a mask has infinities
+
+    def skip_what_was_not_finite(self, change: torch.Tensor) -> None:
         # No change can be added to a value that is not finite, and one NaN among the changes would
         # spoil the engine's sum for the whole buffer.
         was_not_finite = ~self.before.isfinite()
         if (was_not_finite & self.tensor.isfinite()).any():
             raise Error(f"the buffer '{self.name}' has changed a value that was infinite or NaN, "
                         "but the nodes add up their changes; give it finite initial values")
-        return change.masked_fill_(was_not_finite, 0)
+        change.masked_fill_(was_not_finite, 0)
 
 
 def buffer_places(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module, str]]:
@@ -78,7 +84,8 @@ class Buffers:
         self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
                         and buffer.before.numel() and not buffer.before.is_complex()]
         self._counter_of = {buffer.module: buffer for buffer in self._summed
-                            if buffer.attribute == "num_batches_tracked"}
+                            if isinstance(buffer.module, _NormBase)
+                            and buffer.attribute == "num_batches_tracked"}
         # Unlike BatchNorm, InstanceNorm does not count its calls. These are of one micro-batch.
         self._instance_norm_calls: Counter[torch.nn.Module] = Counter()
         # As (name, size, averaged): the changes are added up, not averaged.
@@ -106,43 +113,53 @@ class Buffers:
                 buffer.before = torch.empty_like(buffer.tensor)
             buffer.before.copy_(buffer.tensor.detach())
 
-    def take(self, micro_batch: int, micro_batches: int) -> list[np.ndarray | None]:
-        """Returns a micro-batch's scaled changes for the engine, and restores the buffers."""
-        changes: list[np.ndarray | None] = []
-        changed = []
+    def take(self, micro_batch: int, micro_batches: int,
+             values: Sequence[Any]) -> tuple[list[torch.Tensor | None], list[float]]:
+        """Returns a micro-batch's scaled changes, and restores the buffers.
+
+        It also returns numbers(values), which thus share its one wait for the device.
+        """
         for buffer in self._summed:
             self._check_shape(buffer)
-            if torch.equal(buffer.tensor, buffer.before):
-                changes.append(None)
+        changes = [buffer.change() for buffer in self._summed]
+        counters = [tensor.reshape(()) for counter in self._counter_of.values()
+                    for tensor in (counter.before, counter.tensor)]
+        fetched = iter(numbers([*counters, *largest_magnitudes(changes), *values]))
+        calls = {module: (next(fetched), next(fetched)) for module in self._counter_of}
+        changed = []
+        for number, (buffer, change, largest) in enumerate(zip(self._summed, changes, fetched)):
+            if change is None or largest == 0:
+                changes[number] = None
                 continue
+            if not math.isfinite(largest):
+                buffer.skip_what_was_not_finite(change)
+            factor = self._factor(buffer, calls.get(buffer.module), micro_batch, micro_batches)
+            changes[number] = change.float().mul_(factor)
             changed.append(buffer)
-            factor = np.float32(self._factor(buffer, micro_batch, micro_batches))
-            changes.append(as_float32_array(buffer.change()).reshape(-1) * factor)
-        for buffer in changed:
-            buffer.tensor.detach().copy_(buffer.before)
+        copy_all([buffer.tensor.detach() for buffer in changed],
+                 [buffer.before for buffer in changed])
         self._instance_norm_calls.clear()
-        return changes
+        return changes, list(fetched)
 
-    def apply(self, result: Callable[[int], np.ndarray | None]) -> None:
+    def apply(self, result: Results) -> None:
         for number, buffer in enumerate(self._summed):
             if (total := result(number)) is None:
                 continue
             tensor = buffer.tensor.detach()
-            change = torch.from_numpy(total).view(tensor.shape).to(tensor.device)
+            change = upload(total, tensor.device).view(tensor.shape)
             if tensor.is_floating_point():
                 tensor.add_(change)
             else:
                 tensor.copy_(tensor.long() + change.round().long())
 
-    def _factor(self, buffer: _Buffer, micro_batch: int, micro_batches: int) -> float:
+    def _factor(self, buffer: _Buffer, counted_calls: tuple[int, int] | None, micro_batch: int,
+                micro_batches: int) -> float:
         if buffer.is_counter():
             return 1
-        if not (isinstance(buffer.module, _NormBase) and buffer.module in self._counter_of):
+        if not counted_calls:
             return 1 / micro_batches
-        counter = self._counter_of[buffer.module]
-        earlier_calls = int(counter.before)
-        calls = max(int(counter.tensor) - earlier_calls,
-                    self._instance_norm_calls[buffer.module], 1)
+        earlier_calls, all_calls = counted_calls
+        calls = max(all_calls - earlier_calls, self._instance_norm_calls[buffer.module], 1)
         if buffer.module.momentum is None:  # the plain mean of all calls
             return (earlier_calls + calls) / (earlier_calls + calls * micro_batches)
         return (1 - buffer.module.momentum) ** (calls * (micro_batches - 1 - micro_batch))

@@ -8,6 +8,7 @@ import torch
 
 from .._core import Error
 from .._runtime.means import Sums
+from ._devices.choice import device_of
 from ._exact_loader import ExactLoader
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
@@ -16,6 +17,7 @@ from ._replica import Replica
 from ._run import Run
 from ._state import SmallState, TrainingState
 from ._stepper import Stepper
+from ._sums import StepSums
 
 
 def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
@@ -24,7 +26,7 @@ def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimiz
         raise Error("mixed precision with float16 (fp16) needs a GradScaler, which cannot be used "
                     "with an averaging scheme, because a slow node has no gradients in some steps; "
                     "use bfloat16 (bf16), which needs none")
-    replica = Replica(model, allows_mirrors=True)
+    replica = Replica(model, any_type=True)
     replica.check_optimizers(optimizers)
     replica.move_tensors_in()
     return replica
@@ -35,7 +37,9 @@ class ExactRun(Run):
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any], seed: int, scheme: str | None = None,
-                 precision: str | None = None, check_every: int = 32, **options: Any) -> None:
+                 precision: str | None = None, check_every: int = 32, sum_on_device: bool = True,
+                 **options: Any) -> None:
+        self._sums: StepSums | None = None
         training_state = TrainingState(model, optimizers, objects)
         self._gradients = Gradients(model, training_state.parameters.trainable, optimizers)
 
@@ -46,18 +50,21 @@ class ExactRun(Run):
                             "replaced it) is for a model with a hemiola.torch.Embedding; choose "
                             "'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
             replica = _replica_of(model, optimizers, objects) if self.averages else None
+            tensors = self._gradients.declarations + training_state.buffers.declarations
+            precision = precision or ("float32" if replica else "fixed64")
             engine = self._exact_steps(
-                tensors=self._gradients.declarations + training_state.buffers.declarations,
+                tensors=tensors, precision=precision,
                 save=training_state.save, load=training_state.load, hash=training_state.hash,
                 check_every=check_every, state_file="state.safetensors",
-                precision=precision or ("float32" if replica else "fixed64"),
                 identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
                 averaged=replica.averaged_values() if replica else None,
                 find_non_finite=training_state.find_non_finite)
+            device = device_of(model) if sum_on_device else torch.device("cpu")
+            self._sums = StepSums(engine, tensors, precision, device, optimizers)
         except BaseException as error:
             self._engine.close(error)
             raise
-        self._stepper = Stepper(training_state, self._gradients, engine, replica)
+        self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica)
         for number, thing in enumerate(objects):
             self.state(f"torch_state_{number}", SmallState(thing))
 
@@ -89,4 +96,6 @@ class ExactRun(Run):
         return ExactLoader(self._stepper, self._random_state, self._seed, dataset, options)
 
     def _release(self) -> None:
+        if self._sums:
+            self._sums.release_device()
         self._gradients.clear()

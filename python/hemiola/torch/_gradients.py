@@ -5,16 +5,12 @@ SparseAdam also updates rows whose gradient is zero, so a second tensor counts h
 was touched. Its last entry counts the dense gradients, which a tied embedding gets.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-import numpy as np
 import torch
 
-
-def as_float32_array(tensor: torch.Tensor) -> np.ndarray:
-    if tensor.dtype is not torch.float32 or not tensor.is_cpu or tensor.requires_grad:
-        tensor = tensor.detach().to("cpu", torch.float32)
-    return tensor.contiguous().numpy()
+from ._devices.transfers import upload
+from ._sums import Results
 
 
 class Gradients:
@@ -44,9 +40,9 @@ class Gradients:
         for parameter in self._parameters:
             parameter.grad = None
 
-    def take(self) -> list[np.ndarray | None]:
+    def take(self) -> list[torch.Tensor | None]:
         """Returns a micro-batch's gradients for the engine, and removes them from the model."""
-        tensors: list[np.ndarray | None] = [None] * len(self.declarations)
+        tensors: list[torch.Tensor | None] = [None] * len(self.declarations)
         for number, parameter in enumerate(self._parameters):
             gradient = parameter.grad
             if gradient is None:
@@ -55,33 +51,34 @@ class Gradients:
             if gradient.is_sparse:
                 gradient = gradient.coalesce()
             if number in self._rows_tensor:
-                touched = np.zeros(len(parameter) + 1, np.float32)
-                touched[gradient.indices()[0].cpu().numpy() if gradient.is_sparse else -1] = 1
+                touched = torch.zeros(len(parameter) + 1, dtype=torch.float32,
+                                      device=gradient.device)
+                touched[gradient.indices()[0] if gradient.is_sparse else -1] = 1
                 tensors[self._rows_tensor[number]] = touched
             if gradient.layout is not torch.strided:
                 gradient = gradient.to_dense()
-            tensors[number] = as_float32_array(gradient)
+            tensors[number] = gradient
         return tensors
 
-    def assign(self, result: Callable[[int], np.ndarray | None]) -> None:
+    def assign(self, result: Results) -> None:
         """Sets `.grad` of each parameter that some micro-batch has used to the step's result."""
         for number, parameter in enumerate(self._parameters):
             # A process that replays a step may not have unfrozen the parameter yet.
             mean = result(number) if parameter.requires_grad else None
             if mean is None:
                 continue
-            gradient = torch.from_numpy(mean).view(parameter.shape)
+            gradient = mean.view(parameter.shape)
             if number in self._rows_tensor:
                 touched = result(self._rows_tensor[number])
                 assert touched is not None  # it is summed together with the gradient
-                rows = torch.from_numpy(np.flatnonzero(touched[:-1]))
+                rows = touched[:-1].nonzero()[:, 0]
                 if not touched[-1] and (len(rows) or parameter in self._always_sparse):
                     parameter.grad = torch.sparse_coo_tensor(
                         rows[None], gradient[rows], parameter.shape, dtype=parameter.dtype,
                         device=parameter.device, is_coalesced=True, check_invariants=False)
                     continue
-            if not (parameter.dtype is torch.float32 and parameter.is_cpu
-                    and parameter.is_contiguous()):
+            gradient = upload(gradient, parameter.device)
+            if not (parameter.dtype is torch.float32 and parameter.is_contiguous()):
                 gradient = torch.empty_like(parameter).copy_(gradient)
             parameter.grad = gradient
 

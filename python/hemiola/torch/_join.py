@@ -6,13 +6,14 @@ from typing import Any
 import torch
 
 from .._core import Error
+from ._devices.choice import device_of, make_current
 from ._embeddings.modules import embeddings_in
 from ._exact_run import ExactRun
 from ._refusals import check_model, check_objects, check_optimizers, state_objects
 from ._run import Run
 from ._table_steps.run import TableRun
 
-_OPTIONS_OF_EXACT_STEPS = ("precision", "check_every")
+_OPTIONS_OF_EXACT_STEPS = ("precision", "check_every", "sum_on_device")
 
 
 def join(model: torch.nn.Module,
@@ -36,7 +37,7 @@ def join(model: torch.nn.Module,
     memory, and must be equal on all nodes, so call torch.manual_seed() before you make the model.
 
     Args:
-        model: a module on the CPU or, if it has no embeddings of this package, on one GPU.
+        model: a module on the CPU or on one accelerator, such as device().
         optimizer: an optimizer, or a list of them. A model that has only embeddings needs none.
         state: the other objects that training changes, such as a scheduler, a GradScaler or a
             moving average. They need state_dict() and load_state_dict().
@@ -47,10 +48,11 @@ def join(model: torch.nn.Module,
         seed: determines the order of the data and the initial rows of embeddings, and seeds the
             global random generators of PyTorch, NumPy and `random`.
         **options: those of hemiola.join(), such as folder, resume, settings and on_event. Exact
-            steps have two more. `precision` is that of the sum of gradients: "fixed64" gives the
+            steps have three more. `precision` is that of the sum of gradients: "fixed64" gives the
             same bits on any number of nodes, and "float32", which is the default for the warm
             start of "diloco", takes less traffic and memory.
             `check_every` is the number of steps between two comparisons of the nodes' models (32).
+            `sum_on_device=False` saves an accelerator 8 bytes per trained parameter, but is slow.
     """
     model = getattr(model, "_orig_mod", model)
     optimizers = (list(optimizer) if isinstance(optimizer, Sequence)
@@ -59,6 +61,7 @@ def join(model: torch.nn.Module,
     check_model(model)
     check_optimizers(optimizers)
     check_objects(objects)
+    make_current(device_of(model))
 
     embeddings = embeddings_in(model)
     if not embeddings:

@@ -171,7 +171,7 @@ class Step(abc.ABC):
         self._has_begun = False
         self._has_ended = False
         self._weight = -1.0  # a negative weight stands for the number of examples
-        self._values: list[float] = []
+        self._values: list[float | torch.Tensor] = []
 
     @property
     def loss(self) -> float | None:
@@ -194,7 +194,7 @@ class Step(abc.ABC):
         All micro-batches must record the same quantities. They are weighted like the gradients.
         """
         self._require_micro_batch("record")
-        self._values = [_as_float(value) for value in (loss, *others)]
+        self._values = [_without_waiting(value) for value in (loss, *others)]
 
     @abc.abstractmethod
     def __len__(self) -> int:
@@ -221,6 +221,12 @@ class Step(abc.ABC):
         if self.micro_batch is None:
             raise Error(f"step.{method}() applies to the current micro-batch; call it inside "
                         "`for ... in step`")
+
+
+def _without_waiting(value: SupportsFloat) -> float | torch.Tensor:
+    if isinstance(value, torch.Tensor) and not value.is_cpu:
+        return value.detach().reshape(()).clone()
+    return _as_float(value)
 
 
 def _as_float(value: SupportsFloat) -> float:

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 import torch
 
 from .._core import Error
-from ._safetensors import combine_hashes, hash_tensor
+from ._devices.hashes import combine_hashes, hash_each
 
 
 class FrozenParameters:
@@ -18,14 +18,14 @@ class FrozenParameters:
     def __init__(self, parameters: Mapping[str, torch.Tensor]) -> None:
         self.by_name = {name: parameter for name, parameter in parameters.items()
                         if not parameter.requires_grad}
-        self.initial_hashes = {name: hash_tensor(parameter)
-                               for name, parameter in self.by_name.items()}
+        self.initial_hashes = hash_each(self.by_name)
         self._changed: set[str] = set()
 
     def changed(self) -> dict[str, torch.Tensor]:
         """Returns the changed parameters. It hashes each one not yet known to have changed."""
-        self._changed |= {name for name in self.by_name.keys() - self._changed
-                          if hash_tensor(self.by_name[name]) != self.initial_hashes[name]}
+        hashes = hash_each({name: tensor for name, tensor in self.by_name.items()
+                            if name not in self._changed})
+        self._changed |= {name for name in hashes if hashes[name] != self.initial_hashes[name]}
         return {name: tensor for name, tensor in self.by_name.items() if name in self._changed}
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import torch
 
 from .._core import Error
+from ._devices.choice import is_supported
 
 _SHARDED = "every node needs the whole model and optimizer to take over from any other"
 _REASONS = {
@@ -18,8 +19,8 @@ _REASONS = {
     "DeepSpeedEngine": f"{_SHARDED}; pass the model without DeepSpeed",
     "ZeroRedundancyOptimizer": f"{_SHARDED}; pass the optimizer that it wraps",
     "DistributedDataParallel": "Hemiola sums the gradients itself; pass its .module",
-    "DataParallel": "a process trains on one device; pass its .module, and start one process for "
-                    "each GPU",
+    "DataParallel": "a process trains on one device; pass its .module, and start the job with "
+                    "`hemiola run -n gpu`",
     "SyncBatchNorm": "nodes compute their micro-batches independently of each other; use "
                      "BatchNorm or GroupNorm",
     "ObserverBase": "the ranges that it observes in separate micro-batches cannot be added up; "
@@ -48,9 +49,9 @@ def check_model(model: torch.nn.Module) -> None:
                         "computes a micro-batch; renormalise them after optimizer.step() instead")
     for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
         _refuse_class(tensor, f"the tensor '{name}'")
-        if tensor.device.type not in ("cpu", "cuda"):
+        if not is_supported(tensor.device):
             raise Error(f"the tensor '{name}' is on the device '{tensor.device}', but must be on "
-                        "the CPU or on a CUDA device")
+                        "the CPU or on a device of torch.accelerator")
         if tensor.requires_grad and (tensor.is_complex() or tensor.layout != torch.strided):
             raise Error(f"the parameter '{name}' is complex or sparse, but only real, dense ones "
                         "can be trained; store it as one, for example with torch.view_as_real()")

@@ -1,7 +1,7 @@
 """Keeps the trained parameters of a model in one array, on which the engine can average them.
 
-Float32 tensors on the CPU become views of it. With `allows_mirrors`, other floating-point tensors
-have a *mirror* there: a float32 copy that is synchronised before and after the engine uses it.
+Float32 tensors on the CPU become views of it. Those on a device, and with `any_type` those of
+other types, have a *mirror* there: a copy that is synchronised before and after the engine uses it.
 Persistent buffers follow the parameters, except non-finite ones such as attention masks.
 """
 
@@ -14,6 +14,7 @@ import torch
 from .._core import Error
 from .._runtime.exact_steps import AveragedValues
 from ._buffers import BuffersAtJoin, persistent_buffers
+from ._devices.transfers import download, upload
 
 NAME = "dense"  # in settings and saved models, the name of the parameters outside embeddings
 _ALIGNMENT = 16  # floats in a cache line
@@ -22,6 +23,10 @@ _OFFSET, _SIZE = "offset of ", "size of "  # prefixes of keys in a saved model's
 
 def _fits_array(tensor: torch.Tensor) -> bool:
     return tensor.dtype == torch.float32 and tensor.is_cpu
+
+
+def _is_statistic(name: str, buffer: torch.Tensor) -> bool:
+    return buffer.is_floating_point() or name.endswith("num_batches_tracked")
 
 
 def _padded_size(tensor: torch.Tensor) -> int:
@@ -41,7 +46,7 @@ class Replica:
         statistics: The number of values at its end that belong to buffers.
     """
 
-    def __init__(self, model: torch.nn.Module, allows_mirrors: bool = False) -> None:
+    def __init__(self, model: torch.nn.Module, any_type: bool = False) -> None:
         self._model = model
         self.parameters = {name: parameter for name, parameter in model.named_parameters()
                            if parameter.requires_grad and parameter.numel()}
@@ -49,11 +54,11 @@ class Replica:
                         if not parameter.requires_grad and parameter.numel()}
         self._buffers_at_join = BuffersAtJoin(model)
         for name, parameter in self.parameters.items():
-            if not (allows_mirrors or _fits_array(parameter)):
-                raise Error(f"the parameter '{name}' is {parameter.dtype} on '{parameter.device}', "
-                            "but a model with embeddings needs float32 on the CPU")
+            if not (any_type or parameter.dtype == torch.float32):
+                raise Error(f"the parameter '{name}' is {parameter.dtype}, but a model with "
+                            "embeddings needs float32")
         buffers = {name: buffer for name, buffer in persistent_buffers(model).items()
-                   if (buffer.is_floating_point() if allows_mirrors else _fits_array(buffer))
+                   if (_is_statistic(name, buffer) if any_type else buffer.dtype == torch.float32)
                    and not buffer.is_sparse and buffer.numel() and buffer.isfinite().all()}
         self.tensors: dict[str, torch.Tensor] = self.parameters | buffers
         self.statistics = sum(map(_padded_size, buffers.values()))
@@ -69,7 +74,9 @@ class Replica:
                        .view(tensor.shape)
                        for (name, tensor), offset in zip(self.tensors.items(),
                                                          self._offsets.values())}
-        self._mirrored = {name for name, tensor in self.tensors.items() if not _fits_array(tensor)}
+        self._mirrored = {name: tensor for name, tensor in self.tensors.items()
+                          if not _fits_array(tensor)}
+        self.mirrors = [self._views[name] for name in self._mirrored]
 
     def facts(self) -> dict[str, float]:
         """Returns the tensors' offsets and sizes, which load_tensors() reads from a saved model."""
@@ -105,7 +112,7 @@ class Replica:
     def averaged_values(self) -> AveragedValues:
         if not self._mirrored:
             return AveragedValues(self.values, self.statistics)
-        return AveragedValues(self.values, self.statistics, self._write_mirrors, self._read_mirrors)
+        return AveragedValues(self.values, self.statistics, self.write_mirrors, self.read_mirrors)
 
     def check_tensors(self) -> None:
         """Raises Error if the program has changed the model so that a part is not averaged."""
@@ -127,17 +134,19 @@ class Replica:
             if parameter.requires_grad:
                 raise _not_averaged(name)
 
-    def _write_mirrors(self) -> None:
-        for name in self._mirrored:
-            self._views[name].copy_(self.tensors[name].detach())
+    def write_mirrors(self) -> None:
+        tensors = download([tensor.detach() for tensor in self._mirrored.values()])
+        for mirror, tensor in zip(self.mirrors, tensors):
+            mirror.copy_(tensor)
 
-    def _read_mirrors(self) -> None:
-        for name in self._mirrored:
-            tensor, values = self.tensors[name].data, self._views[name]
+    def read_mirrors(self) -> None:
+        for mirror, original in zip(self.mirrors, self._mirrored.values()):
+            tensor, values = original.data, upload(mirror, original.device)
             # Values that the engine has not changed keep their double precision.
             if tensor.dtype == torch.float64:
-                values = values.to(tensor.device)
                 values = torch.where(values == tensor.float(), tensor, values.double())
+            elif not tensor.is_floating_point():
+                values = values.round()
             tensor.copy_(values)
 
 

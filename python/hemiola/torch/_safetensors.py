@@ -5,12 +5,12 @@ The safetensors package builds the whole file in memory and would be one more de
 
 import json
 import struct
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 import numpy as np
 import torch
 
-from .._core import Error, hash_bytes
+from .._core import Error
 from .._runtime.encoding import bytes_of
 
 _DTYPES = {code: getattr(torch, name) for code, name in {
@@ -20,18 +20,6 @@ _DTYPES = {code: getattr(torch, name) for code, name in {
     "U64": "uint64", "U32": "uint32", "U16": "uint16", "U8": "uint8"}.items()
     if hasattr(torch, name)}
 _CODES = {dtype: code for code, dtype in _DTYPES.items()}
-
-
-def hash_tensor(tensor: torch.Tensor) -> int:
-    return hash_bytes(bytes_of(tensor))
-
-
-def combine_hashes(hashes: Iterable[int]) -> int:
-    return hash_bytes(np.array(list(hashes), "<u8"))
-
-
-def hash_tensors(tensors: Iterable[torch.Tensor]) -> int:
-    return combine_hashes(map(hash_tensor, tensors))
 
 
 def file_parts(tensors: Mapping[str, torch.Tensor],

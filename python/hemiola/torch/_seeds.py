@@ -27,10 +27,19 @@ def seed_generators(key: bytes) -> None:
     for_torch, for_random, for_numpy = struct.unpack("<QQI", key)
     # torch.manual_seed() would also record a stack trace for each unused type of device.
     torch.default_generator.manual_seed(for_torch)
-    if torch.cuda.is_initialized():
-        torch.cuda.manual_seed_all(for_torch)
+    _seed_accelerator(for_torch)
     random.seed(for_random)
     np.random.seed(for_numpy)
+
+
+def _seed_accelerator(seed: int) -> None:
+    if (kind := torch.accelerator.current_accelerator()) is None:
+        return
+    backend = torch.get_device_module(kind)
+    is_in_use = getattr(backend, "is_initialized", backend.is_available)
+    # A loader's forked process must not touch the device.
+    if is_in_use() and not (hasattr(backend, "_is_in_bad_fork") and backend._is_in_bad_fork()):
+        (getattr(backend, "manual_seed_all", None) or backend.manual_seed)(seed)
 
 
 def permutation(key: bytes, count: int) -> np.ndarray:

@@ -5,8 +5,9 @@ The tensors of the model are named "model.NAME". Those of the optimizers and of 
 `state=` are named by their path in the state_dict(), whose structure is JSON in the metadata.
 """
 
+import cmath
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import numpy as np
@@ -16,17 +17,24 @@ from .._core import hash_bytes
 from .._runtime.encoding import decode, encode
 from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, OutsideBuffers
+from ._devices.hashes import combine_hashes, hash_each
+from ._devices.transfers import numbers
 from ._optimizers import Optimizers, laid_out_as
 from ._parameters import Parameters
 
 _SMALL_STATE_BYTES = 64 * 1024
 
 
-def _may_be_non_finite(tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
-    """Selects tensors by their sums, which need no memory but may overflow. float8 has no sum."""
-    return {name: tensor.detach().to_dense() for name, tensor in tensors.items()
-            if (tensor.is_floating_point() or tensor.is_complex()) and tensor.element_size() > 1
-            and not tensor.detach().sum().isfinite()}
+def _those_with(test: Callable[[str, torch.Tensor], torch.Tensor],
+                tensors: dict[str, torch.Tensor]) -> list[str]:
+    """Names the tensors in which `test` marks a value. It must mark no finite one."""
+    # Sums need no memory, but may overflow. float8 has no sum.
+    sums = {name: tensor.detach().sum() for name, tensor in tensors.items()
+            if (tensor.is_floating_point() or tensor.is_complex()) and tensor.element_size() > 1}
+    suspects = [name for name, total in zip(sums, numbers(list(sums.values())))
+                if not cmath.isfinite(total)]
+    found = numbers([test(name, tensors[name].detach().to_dense()).any() for name in suspects])
+    return [name for name, is_marked in zip(suspects, found) if is_marked]
 
 
 class TrainingState:
@@ -43,9 +51,9 @@ class TrainingState:
         self.optimizers = optimizers
         self._optimizer_states = Optimizers(model, optimizers)
         self._objects = objects
-        initial = _may_be_non_finite(self.parameters.trainable | self.buffers.by_name()).items()
-        self._began_with_infinity = {name for name, tensor in initial if tensor.isinf().any()}
-        self._began_with_nan = {name for name, tensor in initial if tensor.isnan().any()}
+        initial = self.parameters.trainable | self.buffers.by_name()
+        self._began_with_infinity = set(_those_with(lambda _, tensor: tensor.isinf(), initial))
+        self._began_with_nan = set(_those_with(lambda _, tensor: tensor.isnan(), initial))
         self._modules_with_extra_state = list(modules_with_extra_state(model).values())
         for thing in objects:
             if isinstance(thing, torch.amp.GradScaler):
@@ -79,20 +87,21 @@ class TrainingState:
                     if isinstance(thing, torch.amp.GradScaler)]]
         tensors = self._model_tensors()
         text = json.dumps(encode(scalars, "scalars", tensors))
-        return hash_bytes(text.encode()) ^ _safetensors.hash_tensors(tensors.values())
+        return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
 
     def find_non_finite(self) -> str:
         """Returns the name of a tensor that training has spoilt, or "".
 
         Infinities serve as masks, in buffers and in the parameters that had some at join().
         """
-        for name, tensor in _may_be_non_finite(self.parameters.trained()).items():
-            if (tensor.isnan() if name in self._began_with_infinity else ~tensor.isfinite()).any():
-                return name
-        for name, tensor in _may_be_non_finite(self.buffers.by_name()).items():
-            if name not in self._began_with_nan and tensor.isnan().any():
-                return name
-        return ""
+        buffers = {name: buffer for name, buffer in self.buffers.by_name().items()
+                   if name not in self._began_with_nan}
+
+        def is_spoilt(name: str, tensor: torch.Tensor) -> torch.Tensor:
+            is_mask = name in buffers or name in self._began_with_infinity
+            return tensor.isnan() if is_mask else ~tensor.isfinite()
+
+        return next(iter(_those_with(is_spoilt, self.parameters.trained() | buffers)), "")
 
     def save(self) -> list[bytes | np.ndarray]:
         """Returns the file in parts, which share the memory of the tensors."""

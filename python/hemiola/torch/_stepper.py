@@ -12,9 +12,11 @@ from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from .._runtime.exact_steps import ExactSteps
+from ._devices.transfers import numbers
 from ._gradients import Gradients, MeanGradients
 from ._replica import Replica
 from ._state import TrainingState
+from ._sums import StepSums
 
 _CHECK_REPLICA_EVERY = 32  # local steps
 
@@ -26,10 +28,11 @@ def _refuse_update_in_micro_batch(*_: object) -> None:
 
 class Stepper:
     def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps,
-                 replica: Replica | None) -> None:
+                 sums: StepSums, replica: Replica | None) -> None:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
         self._state = state
         self._gradients = gradients
+        self._sums = sums
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
@@ -47,6 +50,7 @@ class Stepper:
                         if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
         self._gradients.clear()
         if self._replica and self.engine.is_local:
+            self._sums.release_device()
             if self._local_steps % _CHECK_REPLICA_EVERY == 0:
                 self._replica.check_tensors()
             self._local_steps += 1
@@ -65,7 +69,7 @@ class Stepper:
             self._watched_version = self._watched._version
 
     def contribute(self, micro_batch: int, micro_batches: int, examples: int, weight: float,
-                   values: Sequence[float]) -> None:
+                   values: Sequence[float | torch.Tensor]) -> None:
         if self._watched is not None and self._watched._version != self._watched_version:
             _refuse_update_in_micro_batch()
         if self._replica:
@@ -75,11 +79,11 @@ class Stepper:
             values = [0.0] * len(values)
         if self._local_gradients:
             self._local_gradients.take(examples if weight < 0 else weight)
-            self.engine.contribute([], examples, weight, values)
+            self.engine.contribute([], examples, weight, numbers(values))
             return
         self._state.outside_buffers.require_unchanged()
-        tensors = self._gradients.take() + self._state.buffers.take(micro_batch, micro_batches)
-        self.engine.contribute(tensors, examples, weight, values)
+        changes, recorded = self._state.buffers.take(micro_batch, micro_batches, values)
+        self._sums.contribute(self._gradients.take() + changes, examples, weight, recorded)
 
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
@@ -90,8 +94,9 @@ class Stepper:
             self._local_gradients = None
             return
         first_buffer = len(self._gradients.declarations)
-        self._gradients.assign(self.engine.result)
-        self._state.buffers.apply(lambda number: self.engine.result(first_buffer + number))
+        result = self._sums.take_results()
+        self._gradients.assign(result)
+        self._state.buffers.apply(lambda number: result(first_buffer + number))
 
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""

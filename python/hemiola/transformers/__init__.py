@@ -9,11 +9,13 @@ scheme="diloco"; the result then does depend on the nodes. See docs/python/frame
 
 from .._base.optional import import_optional
 from .._frameworks import check_version
-from ._environment import hide_launcher
 
 for _package in ("torch", "accelerate", "transformers"):
     import_optional(_package, "hemiola.transformers")
 check_version("transformers", tested=(5, 27))
+
+from ._environment import hide_launcher  # noqa: E402
+
 hide_launcher()
 
 from ._trainer import Trainer  # noqa: E402

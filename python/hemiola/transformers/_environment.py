@@ -9,12 +9,15 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from ..torch._devices.choice import local_rank
+
 _NAMES = ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "PMI_SIZE",
           "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")
 _hidden: dict[str, str] = {}
 
 
 def hide_launcher() -> None:
+    local_rank()  # remembers its result
     _hidden.update({name: os.environ.pop(name) for name in _NAMES if name in os.environ})
 
 

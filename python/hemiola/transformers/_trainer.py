@@ -51,8 +51,6 @@ def _check_arguments(args: transformers.TrainingArguments) -> None:
         "parallelism_config": (args.parallelism_config, _SHARDED),
         "a process group": (args.world_size > 1, "Hemiola sums the gradients itself; import "
                             "hemiola.transformers before you make the TrainingArguments"),
-        "more than one GPU in a process": (args.n_gpu > 1, "a node trains on one device; start a "
-                                           "process for each GPU, with CUDA_VISIBLE_DEVICES"),
         "auto_find_batch_size": (args.auto_find_batch_size, "a micro-batch must be the same on "
                                  "all nodes; set per_device_train_batch_size"),
         "ignore_data_skip": (args.ignore_data_skip, "skipping data takes no time; remove it"),
@@ -64,6 +62,13 @@ def _check_arguments(args: transformers.TrainingArguments) -> None:
         f"optim={args.optim.value!r}": (
             "lomo" in args.optim.value or "layerwise" in args.optim.value,
             "it updates the model before the gradients are summed; choose another optimizer")})
+
+
+def _use_own_device(args: transformers.TrainingArguments) -> None:
+    """Trainer would take the first accelerator in every process, or all with DataParallel."""
+    if args.device.type != "cpu":
+        args._setup_devices = args.distributed_state.device = hemiola_torch.device()
+        args._n_gpu = 1
 
 
 class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
@@ -89,11 +94,10 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             type(self).get_batch_samples is not transformers.Trainer.get_batch_samples,
             "each node loads only its own micro-batches of a step; change the batches in the data "
             "collator, and the loss in compute_loss()")})
-        if args is not None:
-            _check_arguments(args)
+        args = args or transformers.TrainingArguments("tmp_trainer")  # as Trainer does
+        _check_arguments(args)
+        _use_own_device(args)
         super().__init__(model, args, *others, **options)
-        if args is None:  # the defaults depend on the machine and on the environment
-            _check_arguments(self.args)
         self._join_options = {"scheme": scheme, "seed": self.args.seed, **(join_options or {})}
         self._user_state = state_objects(self._join_options.pop("state", ()))
         self._loop: StepLoop | None = None
@@ -212,7 +216,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         loss, operations, tokens = step.means
         self.current_flos += float(round(operations * step.total_weight))
         self.state.num_input_tokens_seen += round(tokens * step.total_weight)
-        return torch.tensor(loss, device=self.args.device)
+        return torch.full((), loss, device=self.args.device)
 
     def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
                              inputs: Any) -> None:

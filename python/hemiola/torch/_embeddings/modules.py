@@ -37,7 +37,7 @@ def _describe(value: Any) -> str:
 
 
 def _is_tensor(value: Any, dtypes: tuple[torch.dtype, ...]) -> bool:
-    return (isinstance(value, torch.Tensor) and value.dtype in dtypes and value.is_cpu
+    return (isinstance(value, torch.Tensor) and value.dtype in dtypes and not value.is_meta
             and value.layout == torch.strided and not value.is_nested)
 
 
@@ -61,6 +61,7 @@ class TableModule(torch.nn.Module):
         self.declaration = {"dim": self.dim, "optimizer": optimizer, "init": init, **options}
         self.source: RowSource | None = None
         self._is_frozen = False
+        self._device = torch.device("cpu")  # of the output; the rows stay in host memory
 
     @property
     def table(self) -> Table:
@@ -79,16 +80,22 @@ class TableModule(torch.nn.Module):
         """A copy of the module is not connected, because a table cannot be copied."""
         return super().__getstate__() | {"source": None}
 
+    def _apply(self, fn: Any, recurse: bool = True) -> "TableModule":
+        """Module.to() and its relatives call this."""
+        self._device = fn(torch.empty(0, device=self._device)).device
+        return super()._apply(fn, recurse)
+
     def _connected_source(self) -> RowSource:
         if self.source is None:
             raise Error(f"the embedding `{self.name}` has no rows yet, or is a copy; first pass "
                         "its model to hemiola.torch.join() or hemiola.torch.load_model()")
         return self.source
 
-    def _check_ids(self, ids: Any) -> None:
+    def _host_ids(self, ids: Any) -> torch.Tensor:
         if not _is_tensor(ids, _ID_TYPES):
             raise Error(f"the ids for `{self.name}` are {_describe(ids)}, but must be a tensor of "
-                        "int64, uint64 or int32 on the CPU; hemiola.hash_ids() converts strings")
+                        "int64, uint64 or int32; hemiola.hash_ids() converts strings")
+        return ids.cpu()
 
     def _trains(self) -> bool:
         return self.training and not self._is_frozen and torch.is_grad_enabled()
@@ -115,10 +122,9 @@ class Embedding(TableModule):
 
     def forward(self, input: torch.Tensor) -> torch.Tensor:
         """Returns the rows of ids of any shape, in a tensor of the shape (*input.shape, dim)."""
-        self._check_ids(input)
-        rows = self._rows(input).view(*input.shape, self.dim)
-        # The clone lets the caller change the result in place, which autograd forbids for a leaf.
-        return rows.clone() if rows.requires_grad else rows
+        rows = self._rows(self._host_ids(input)).view(*input.shape, self.dim)
+        # The copy lets the caller change the result in place, which autograd forbids for a leaf.
+        return rows.to(self._device, copy=rows.requires_grad)
 
 
 class EmbeddingBag(TableModule):
@@ -147,13 +153,16 @@ class EmbeddingBag(TableModule):
             offsets: for a vector, the index at which each bag starts.
             per_sample_weights: in the mode "sum", a factor for each id.
         """
-        self._check_ids(input)
+        input = self._host_ids(input)
         lengths = self._lengths_of_bags(input, offsets)
         self._check_weights(input, per_sample_weights)
         if per_sample_weights is not None:
-            return SumOfBags.apply(self._rows(input) * per_sample_weights.reshape(-1, 1), lengths)
+            weighted = self._rows(input) * per_sample_weights.cpu().reshape(-1, 1)
+            return SumOfBags.apply(weighted, lengths).to(self._device)
         sums = self._connected_source().sums(self.name, input, lengths, self._trains())
-        return sums.clone() if self.mode == "sum" else sums / lengths.clamp(min=1).unsqueeze(1)
+        if self.mode == "sum":
+            return sums.to(self._device, copy=True)
+        return (sums / lengths.clamp(min=1).unsqueeze(1)).to(self._device)
 
     def _lengths_of_bags(self, ids: torch.Tensor, offsets: Any) -> torch.Tensor:
         if ids.ndim == 2 and offsets is None:
@@ -163,8 +172,8 @@ class EmbeddingBag(TableModule):
                         "a matrix without offsets or a vector with offsets")
         if not _is_tensor(offsets, (torch.int64, torch.int32)) or offsets.ndim != 1:
             raise Error(f"the offsets for `{self.name}` are {_describe(offsets)}, but must be a "
-                        "vector of int64 or int32 on the CPU")
-        bounds = torch.cat([offsets, torch.tensor([len(ids)])])
+                        "vector of int64 or int32")
+        bounds = torch.cat([offsets.cpu(), torch.tensor([len(ids)])])
         lengths = bounds.diff()
         if bounds[0] != 0 or (lengths < 0).any():
             raise Error(f"the offsets for `{self.name}` must start with 0, never decrease, and "
@@ -178,7 +187,7 @@ class EmbeddingBag(TableModule):
             raise Error(f"`{self.name}` has the mode 'mean', but per_sample_weights need 'sum'")
         if not _is_tensor(weights, (torch.float32,)) or weights.shape != ids.shape:
             raise Error(f"the weights for `{self.name}` are {_describe(weights)}, but must be "
-                        f"float32 on the CPU with the shape of the ids, {tuple(ids.shape)}")
+                        f"float32 with the shape of the ids, {tuple(ids.shape)}")
 
 
 def embeddings_in(model: torch.nn.Module) -> list[TableModule]:

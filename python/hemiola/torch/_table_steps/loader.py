@@ -17,6 +17,7 @@ import numpy as np
 
 from ..._base.errors import error_with_code
 from ..._core import Error
+from .._devices.transfers import numbers
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step
@@ -203,7 +204,7 @@ class _TableStep(Step):
             self.total_weight += weight
             if weight > 0:  # a mean over nothing is NaN
                 sums = [total + weight * value for total, value
-                        in itertools.zip_longest(sums, self._values, fillvalue=0.0)]
+                        in itertools.zip_longest(sums, numbers(self._values), fillvalue=0.0)]
         if self.total_weight > 0:
             self.has_trained = tables.has_gradients or gradients.exist
             with _naming_divergence(self._training.run):

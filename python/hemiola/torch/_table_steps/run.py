@@ -17,6 +17,7 @@ from .._loader import Loader, LoaderOptions
 from .._run import Run
 from . import progress
 from .loader import TableLoader, Training
+from .mirrors import Mirrors
 from .node_state import NodeState
 
 
@@ -57,6 +58,9 @@ class TableRun(Run):
             self._engine.close(error)
             raise
         dense.move_tensors_in()
+        if dense.mirrors:
+            call = Mirrors(dense).around(self._engine.call)
+            self._engine.call = call  # type: ignore[method-assign]
         connect(model, tables)
 
     def save(self, path: str | os.PathLike | None = None) -> None:

@@ -1,0 +1,1 @@
+"""Models on accelerators. Nothing here is specific to a vendor."""

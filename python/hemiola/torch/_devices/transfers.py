@@ -1,0 +1,82 @@
+"""Moves many tensors with few waits for the device. All functions also take tensors on the CPU.
+
+Pinned memory comes from PyTorch's caching allocator, which uses a buffer again as soon as the
+copies that involve it have finished.
+"""
+
+import functools
+import math
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import torch
+
+
+@functools.cache
+def missing_feature(device: torch.device) -> str:
+    """Returns PyTorch's error if the accelerator lacks streams, pinned memory or 64-bit types."""
+    try:
+        one = torch.ones(1, device="cpu").pin_memory().to(device, non_blocking=True)
+        one.long().double()
+        stream = torch.Stream(device)
+        stream.wait_event(torch.accelerator.current_stream(device).record_event())
+        stream.synchronize()
+    except (RuntimeError, TypeError) as error:
+        return str(error)
+    return ""
+
+
+def _is_asynchronous(device: torch.device) -> bool:
+    return device.type != "cpu" and not missing_feature(device)
+
+
+def upload(tensor: torch.Tensor, device: torch.device) -> torch.Tensor:
+    """Like tensor.to(device), without a wait. A source that is not pinned may be reused."""
+    if tensor.is_cpu and _is_asynchronous(device):
+        return tensor.pin_memory().to(device, non_blocking=True)
+    return tensor.to(device)
+
+
+def download(tensors: Sequence[torch.Tensor]) -> list[torch.Tensor]:
+    """Like tensor.cpu() for each, with one wait."""
+    copies = [tensor.to("cpu", non_blocking=_is_asynchronous(tensor.device)) for tensor in tensors]
+    for device in filter(_is_asynchronous, {tensor.device for tensor in tensors}):
+        torch.accelerator.current_stream(device).synchronize()
+    return copies
+
+
+def _groups(values: Iterable[Any]) -> list[list[int]]:
+    """The positions of the tensors, in groups that a single kernel can process."""
+    groups: dict[object, list[int]] = {}
+    for position, value in enumerate(values):
+        if isinstance(value, torch.Tensor):
+            groups.setdefault((value.device, value.dtype), []).append(position)
+    return list(groups.values())
+
+
+def _replace_groups(values: Sequence[Any],
+                    convert: Callable[[list[list[torch.Tensor]]], Iterable[Any]]) -> list[Any]:
+    results, groups = list(values), _groups(values)
+    if groups:
+        for group, converted in zip(groups, convert([[values[at] for at in group]
+                                                     for group in groups])):
+            for at, result in zip(group, converted):
+                results[at] = result
+    return results
+
+
+def numbers(values: Sequence[Any]) -> list[Any]:
+    """Replaces each tensor, which has no dimensions, by its item(), with one wait."""
+    return _replace_groups(values, lambda groups: [
+        vector.tolist() for vector in download([torch.stack(group) for group in groups])])
+
+
+def largest_magnitudes(tensors: Sequence[torch.Tensor | None]) -> list[Any]:
+    """Replaces each tensor by its abs().max(), which is NaN if any value is. It does not wait."""
+    return _replace_groups(tensors, lambda groups: [torch._foreach_norm(group, math.inf)
+                                                    for group in groups])
+
+
+def copy_all(targets: Sequence[torch.Tensor], sources: Sequence[torch.Tensor]) -> None:
+    for group in _groups(sources):
+        torch._foreach_copy_([targets[at] for at in group], [sources[at] for at in group])
