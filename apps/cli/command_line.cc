@@ -418,7 +418,9 @@ std::optional<std::string> unknown_command(std::string_view word) {
 
 CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   CLI::App* run = app.add_subcommand("run", "launch your own program: run -n 4 ./mine ...");
-  run->add_option("-n,--nodes", raw.nodes, "node processes (cluster.nodes)")
+  run->add_option(
+         "-n,--nodes", raw.nodes,
+         "node processes (cluster.nodes); with the Python package, `gpu` means one per GPU")
       ->check(CLI::Range(1, 1024))
       ->type_name("N");
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")

@@ -1,6 +1,6 @@
-"""The `hemiola` command. It runs the C++ program, and adds support for Parquet and `--on ray`.
+"""The `hemiola` command. It runs the C++ program, and adds Parquet, `--on ray` and `-n gpu`.
 
-Most commands need neither, so modules are imported only by the commands that use them.
+Most commands need none of these, so modules are imported only by the commands that use them.
 """
 
 import os
@@ -54,6 +54,23 @@ def on_ray(words, command):
     return status if status >= 0 else 128 - status
 
 
+def gpu_count(words):
+    from ._base.optional import import_optional
+    if any(word.partition("=")[0] in ("--hosts", "--on") for word in words):
+        raise ValueError("-n gpu counts the GPUs of this machine only; for several machines, give "
+                         "the total number of their GPUs")
+    accelerator = import_optional("torch", "-n gpu").accelerator
+    if not accelerator.is_available():
+        raise ValueError("-n gpu: PyTorch sees no GPU or other accelerator; give a number of nodes")
+    return accelerator.device_count()
+
+
+def with_gpu_count(words):
+    return [word.removesuffix("gpu") + str(gpu_count(words))
+            if word in ("-ngpu", "--nodes=gpu") or (word == "gpu" and before in ("-n", "--nodes"))
+            else word for before, word in zip(["", *words], words)]
+
+
 def main():
     arguments = sys.argv[1:]
     own_count = start_of_command(arguments) if arguments[:1] == ["run"] else len(arguments)
@@ -62,6 +79,8 @@ def main():
              for part in (["--on", "ray"] if word == "--on=ray" else [word])]
     may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
     try:
+        if words[:1] == ["run"]:
+            words = with_gpu_count(words)
         if may_name_parquet and words[0] in COMMANDS_THAT_READ_DATA:
             from ._estimators.parquet import with_csv_copies
             words = with_csv_copies(words)
