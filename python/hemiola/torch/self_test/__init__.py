@@ -1,0 +1,1 @@
+"""The command `python -m hemiola.torch.self_test`."""
