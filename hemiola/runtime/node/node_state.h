@@ -44,6 +44,7 @@ class NodeState {
   bool lacks_model() const;
   // Also true while a model that differs from the others' is being replaced.
   bool awaits_model() const;
+  bool waits_for_device() const { return steps_ && steps_->waits_for_device; }
   // REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
 

@@ -74,7 +74,7 @@ void MicroBatchLoop::require_valid(const Contribution& contribution) const {
   }
   for (size_t t = 0; t < tensors.size() && !model_.is_local(); ++t) {
     const size_t size = contribution.tensors[t].size();
-    if (size == 0 || size == tensors[t].size) continue;
+    if (size == 0 || size == (contribution.device ? 1 : tensors[t].size)) continue;
     throw Error(fmt::format("the contribution to `{}` has {} values, but was declared with {}",
                             tensors[t].name, size, tensors[t].size));
   }
