@@ -6,10 +6,8 @@
 #include <filesystem>
 #include <list>
 
-#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/random.h"
 #include "hemiola/io/temp_folder.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "tests/steps/training.h"
 #include "tests/support/seeds.h"
 
@@ -56,9 +54,8 @@ void expect_same_as_one_worker(const Job& job, const Training& training) {
 
 class ExactCheckpoints : public testing::Test {
  protected:
-  Config job(int nodes, bool resumes, const std::string& every = "10 min") {
+  Config job(int nodes, bool resumes) {
     Config config = quiet_job(nodes);
-    config.settings = {"checkpoint.every=" + every};
     config.folder = folder_.path("run");
     if (resumes) config.resume = config.folder;
     config.writes_files = config.simulation.checkpoints = true;
@@ -228,47 +225,10 @@ TEST_F(ExactCheckpoints, A_stop_abandons_a_slow_transfer_of_the_state) {
   EXPECT_FALSE(std::filesystem::is_empty(config.folder + "/checkpoints"));
 }
 
-TEST_F(ExactCheckpoints, A_finished_job_continues_with_more_epochs) {
-  ASSERT_EQ(run_job(job(2, false), Training{.epochs = 2}).error, std::nullopt);
-  const Job resumed = run_job(job(3, true), Training{.epochs = 4});
-  expect_same_as_one_worker(resumed, {.epochs = 4});
-  EXPECT_EQ(resumed.seen.front().hashes.count("step 9"), 0u);
-}
-
 TEST_F(ExactCheckpoints, A_checkpoint_of_a_model_with_other_frozen_parameters_is_refused) {
   ASSERT_EQ(run_job(job(1, false), Training{.identity = "frozen = 1"}).error, std::nullopt);
   EXPECT_EQ(run_job(job(1, true), Training{.identity = "frozen = 2"}).error,
             ErrorCode::incompatible);
-}
-
-TEST_F(ExactCheckpoints, A_resumed_job_has_the_trained_model_after_a_loop_that_stopped_early) {
-  const Training training{.stops_early_in_epoch = 1};
-  const float trained = run_job(job(2, false), training).seen.front().weight_after_loop;
-  ASSERT_NE(trained, 0);
-  const Job resumed = run_job(job(2, true), training);
-  ASSERT_EQ(resumed.error, std::nullopt);
-  for (const Observations& seen : resumed.seen) EXPECT_EQ(seen.weight_after_loop, trained);
-}
-
-TEST_F(ExactCheckpoints, A_checkpoint_keeps_no_restart_points_of_earlier_epochs) {
-  ASSERT_EQ(run_job(job(1, false), Training{.epochs = 30}).error, std::nullopt);
-  for (const auto& checkpoint :
-       std::filesystem::directory_iterator(folder_.path("run/checkpoints"))) {
-    if (!checkpoint.is_directory()) continue;
-    EXPECT_LE(read_manifest(checkpoint.path()).progress_log->restart_points().size(), 2u);
-  }
-}
-
-TEST_F(ExactCheckpoints, Periodic_checkpoints_are_written_between_the_steps_of_an_epoch) {
-  Training training{.epochs = 1, .steps_per_epoch = 200};
-  training.after_step = [](hemiola::Run&, uint64_t steps, float&) {
-    if (steps == 190) throw Error("the end of this run", ErrorCode::job_failed);
-  };
-  ASSERT_EQ(run_job(job(2, false, "1 s"), training).error, ErrorCode::job_failed);
-  training.after_step = {};
-  const Job resumed = run_job(job(1, true), training);
-  expect_same_as_one_worker(resumed, training);
-  EXPECT_EQ(resumed.seen.front().hashes.count("step 10"), 0u);
 }
 
 TEST(ExactSteps, A_node_that_rounds_differently_gets_the_model_of_the_majority) {
@@ -299,15 +259,14 @@ ExactSteps declare_value(Run& run, float& value) {
        .find_non_finite = [&value] { return std::isfinite(value) ? "" : "value"; }});
 }
 
-// Adds 1 to the value in each step, and leaves the loop when the value reaches `limit`.
-void count_steps(ExactSteps& exact, float& value, uint64_t steps, float limit = INFINITY) {
+// Adds 1 to the value in each step.
+void count_steps(ExactSteps& exact, float& value, uint64_t steps) {
   for ([[maybe_unused]] const uint64_t step : exact.steps(steps)) {
     const float one = 1;
     for ([[maybe_unused]] const uint32_t index : exact.micro_batches(2)) {
       exact.contribute({.tensors = {{&one, 1}}, .examples = 1});
     }
     value += exact.result(0)[0];
-    if (value >= limit) break;
   }
 }
 
@@ -322,32 +281,6 @@ TEST_F(ExactCheckpoints, A_resumed_run_with_more_loops_repeats_the_once_call_aft
       run.finish();
     });
     EXPECT_EQ(saved, 4 * loops);
-  }
-}
-
-TEST_F(ExactCheckpoints, A_resumed_run_fails_instead_of_taking_steps_that_the_first_run_skipped) {
-  const auto work = [](hemiola::Run& run, Observations&) {
-    float value = 0;
-    ExactSteps exact = declare_value(run, value);
-    for (bool is_done = false; !is_done; is_done = exact.is_up_to_date() && value >= 6) {
-      count_steps(exact, value, 4, 6);
-    }
-    run.finish();
-  };
-  ASSERT_EQ(run_job(job(1, false), work).error, std::nullopt);
-  EXPECT_EQ(run_job(job(1, true), work).error, ErrorCode::incompatible);
-}
-
-TEST_F(ExactCheckpoints, Resuming_with_more_epochs_fails_if_steps_followed_the_loop_of_epochs) {
-  for (const int epochs : {1, 2}) {
-    const Job done = run_job(job(1, epochs > 1), [&](hemiola::Run& run, Observations&) {
-      float value = 0;
-      ExactSteps exact = declare_value(run, value);
-      for ([[maybe_unused]] const int epoch : run.epochs(epochs)) count_steps(exact, value, 4);
-      count_steps(exact, value, 4);
-      run.finish();
-    });
-    EXPECT_EQ(done.error.has_value(), epochs > 1);
   }
 }
 

@@ -28,7 +28,7 @@ struct Adding {
         for ([[maybe_unused]] const uint32_t index : exact.micro_batches(6)) {
           exact.contribute({.tensors = {{&gradient, 1}}, .examples = 10});
         }
-        if (exact.is_up_to_date()) weight += exact.is_local() ? gradient : exact.result(0)[0];
+        weight += exact.is_local() ? gradient : exact.result(0)[0];
       }
     }
     if (at_end) at_end(run, weight);

@@ -27,8 +27,7 @@ constexpr Duration kFaultWindow = milliseconds(1200);
 constexpr Duration kTimeLimit = seconds(120);
 
 struct Tally {
-  uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, replays = 0,
-           duplicates = 0;
+  uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, duplicates = 0;
 };
 
 class FaultyJob {
@@ -75,7 +74,6 @@ class FaultyJob {
     const bool model_is_lost = !any_member_has_model();
     world_.reset();
     for (Process& process : processes_) process.node.reset();
-    if (has_lost_swapped_weights_) return ++tally.model_lost, "";
 
     bool finished = false;
     for (const Process& process : processes_) {
@@ -85,7 +83,6 @@ class FaultyJob {
       if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
       finished = finished || process.seen.hashes.contains("the end");
       tally.joins += process.instance > nodes_ && process.seen.has_model;
-      tally.replays += process.seen.replayed_steps;
       tally.duplicates += process.seen.rejected;
     }
     if (auto wrong = check_local_steps(); !wrong.empty()) return wrong;
@@ -147,10 +144,7 @@ class FaultyJob {
     options.hashes_messages = false;
     options.membership_store = true;
     options.create_process = [this](NodeId node) { return start_process(node); };
-    options.after_event = [this] {
-      kill_if_due();
-      notice_loss_of_swapped_weights();
-    };
+    options.after_event = [this] { kill_if_due(); };
     if (!verbose_) return options;
     for (const sim::Fault& fault : options.faults) std::puts(to_string(fault).c_str());
     options.log = [](Instant now, NodeId node, Level, std::string_view line) {
@@ -214,29 +208,13 @@ class FaultyJob {
     return {process.node->take_core(), [&process](WorkerPort& port) { process.node->serve(port); }};
   }
 
-  // A process that joins while the weights are swapped gets the real ones only by its first step.
-  bool has_model(const Process& process) const {
-    if (!training_.swaps_weights) return process.seen.has_model;
-    return process.seen.has_stepped;
-  }
-
-  void notice_loss_of_swapped_weights() {
-    if (!training_.swaps_weights || any_member_has_model()) return;
-    bool has_begun = false, has_ended = false;
-    for (const Process& process : processes_) {
-      has_begun |= process.seen.has_stepped;
-      has_ended |= process.seen.hashes.contains("the end");
-    }
-    has_lost_swapped_weights_ |= has_begun && !has_ended;
-  }
-
   bool any_member_has_model(std::optional<NodeId> except = {}) const {
     const Membership& membership = world_->membership_in_store();
     return std::ranges::any_of(processes_, [&](const Process& process) {
       const auto is_later = [&](const Process& other) {
         return other.id == process.id && other.instance > process.instance;
       };
-      return process.id != except && has_model(process) && membership.rank_of(process.id) &&
+      return process.id != except && process.seen.has_model && membership.rank_of(process.id) &&
              membership.has(process.id, process.instance) && world_->alive(process.id) &&
              std::ranges::none_of(processes_, is_later);
     });
@@ -271,7 +249,6 @@ class FaultyJob {
   uint64_t hung_instance_ = 0;
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
-  bool has_lost_swapped_weights_ = false;
   std::list<Process> processes_;
   std::optional<sim::World> world_;  // declared last, so it is destroyed before the processes
 };
@@ -290,15 +267,13 @@ TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) 
   }
   std::printf(
       "  %lu jobs finished, %lu stopped, %lu lost the model; %lu kills, %lu joins, %lu "
-      "replayed steps, %lu duplicates\n",
-      tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins, tally.replays,
-      tally.duplicates);
+      "duplicates\n",
+      tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins, tally.duplicates);
   if (all_seeds.size() < 100) return;
   // Check that the faults really cause the situations that this test is meant to cover.
   EXPECT_GT(tally.finished, all_seeds.size() * 97 / 100);
   EXPECT_GT(tally.kills, all_seeds.size() / 2);
   EXPECT_GT(tally.joins, all_seeds.size() / 2);
-  EXPECT_GT(tally.replays, all_seeds.size() / 50);
   EXPECT_GT(tally.duplicates, all_seeds.size());
 }
 

@@ -47,9 +47,7 @@ class Trainer {
       model_.learning_rate *= 1.05F;
       evaluate();
       model_.learning_rate *= 1.01F;
-      if (epoch == training_.stops_early_in_epoch) break;
     }
-    seen_.weight_after_loop = model_.weights[0];
     run_.barrier();
     observe("the end", hash_of_common_state());
     for (const EpochRecord& record : run_.history()) {
@@ -90,7 +88,7 @@ class Trainer {
   }
 
   void observe(const std::string& position, uint64_t hash) {
-    if (!exact_.is_up_to_date()) return;
+    if (!run_.has_state()) return;
     seen_.has_model = true;
     seen_.hashes[position] = hash;
   }
@@ -143,7 +141,6 @@ class Trainer {
     const uint64_t step = exact_.steps_done();
     own_gradient_.clear();
     for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
-    seen_.replayed_steps += !exact_.is_up_to_date();
     update(own_gradient_);
     model_.learning_rate *= 0.99F;
     observe(fmt::format("step {}", step), std::bit_cast<uint32_t>(model_.learning_rate));
@@ -152,8 +149,7 @@ class Trainer {
   }
 
   void after_step() {
-    if (!training_.after_step || !exact_.is_up_to_date()) return;
-    training_.after_step(run_, exact_.steps_done(), model_.weights[0]);
+    if (training_.after_step) training_.after_step(run_, exact_.steps_done(), model_.weights[0]);
   }
 
   void take_step() {
@@ -161,12 +157,9 @@ class Trainer {
     const uint64_t step = exact_.steps_done();
     for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
     const auto counts = result(kCounts);
-    if (!exact_.is_up_to_date()) {
-      ++seen_.replayed_steps;
-    } else if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
+    if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
-    seen_.has_stepped = exact_.is_up_to_date();
     update(result(kDense));
     const auto rare = result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
@@ -196,8 +189,7 @@ class Trainer {
     if (error >= best_) return;
     best_ = error;
     run_.once([&] {
-      if (!exact_.is_up_to_date())
-        seen_.violation = "once() has run with a model that is out of date";
+      if (!run_.has_state()) seen_.violation = "once() has run with a model that is out of date";
     });
   }
 

@@ -23,15 +23,13 @@ struct Training {
   uint32_t micro_batches = 7;  // per step
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;  // it also asks for checkpoints in the middle of epochs
-  int stops_early_in_epoch = -1;      // the epoch in which it leaves the loop of epochs; -1: none
   // It evaluates other weights, as programs do with a moving average, and then restores its own
   // from a copy of which Hemiola does not know.
   bool swaps_weights = false;
   // Empty for exact steps. The test must also put it into the job's configuration.
   std::string scheme = {};
   std::string identity = {};
-  // Called after each exact step with an up-to-date model, with the number of steps so far and the
-  // model's first weight.
+  // Called after each step, with the number of steps so far and the model's first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
   uint64_t device_seed = 0;  // unless it is 0, the process sums on a SimulatedDevice
   bool device_hangs = false;
@@ -40,21 +38,17 @@ struct Training {
 // What one process has seen while its model was up to date. That of a joining process is not, until
 // it has reached the others' position and received their model.
 struct Observations {
-  bool has_model = false;    // its model has been up to date at some point
-  bool has_stepped = false;  // it has completed an exact step with that model
+  bool has_model = false;  // its model has been up to date at some point
   // Hashes of the training state and of evaluations, by position in the program, such as "step 3".
   std::map<std::string, uint64_t> hashes;
   std::string violation;  // describes an error of Hemiola, e.g. a micro-batch counted twice
   // Numbers of micro-batches.
   uint64_t computed = 0, rejected = 0;
-  uint32_t replayed_steps = 0;  // iterations of its loop of steps without an up-to-date model
   // A pair (step, index) for each micro-batch that it has computed in local steps.
   std::vector<std::pair<uint64_t, uint32_t>> trained_locally;
   double last_error = 0;  // in the last evaluation: the sum of |weight - 1| over all weights
   // The training examples of all epochs, according to Hemiola's statistics for each epoch.
   uint64_t examples_in_records = 0;
-  // The first weight after the loop of epochs, whether or not the model was up to date.
-  float weight_after_loop = 0;
 };
 
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
