@@ -67,17 +67,20 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
     model_.require_finite();
   }
   const bool has_stepped = model_.steps_done() > steps_before_iteration_;
+  // The scheme continues from the last average, which may be one of weights that were swapped in.
+  const bool has_averaged = operations_.pass_after_average() > first_pass_of_iteration_;
   ++loop_.step;
   mark();
   const auto attempt = [&](WorkerGeneration& generation) {
     display_.after_step(generation, loop_, model_.last_step(),
                         model_.is_local() ? local_.micro_batches_of_step() : 0);
-    if (const auto examples = local_.take_trained_examples()) replicas_.step(generation, *examples);
+    if (const auto examples = local_.take_trained_examples(); examples && !has_averaged)
+      replicas_.step(generation, *examples);
   };
   if (has_stepped) slot_.try_once(attempt, [this] { boundaries_.save_alone(); });
   // The program expects the averaged model after a loop of local steps.
-  pause_is_due_ =
-      (has_stepped && model_.last_step().pause) || (model_.is_local() && loop_.step == loop_.count);
+  pause_is_due_ = (has_stepped && model_.last_step().pause) ||
+                  (model_.is_local() && (has_averaged || loop_.step == loop_.count));
   return begin_step();
 }
 
@@ -90,6 +93,7 @@ std::optional<uint64_t> StepLoop::begin_step() {
   if (pause_is_due_ || boundaries_.checkpoint_is_requested()) pause();
   if (loop_.step >= loop_.count) return end(false), std::nullopt;
   switch_to_local_steps_if_due();
+  first_pass_of_iteration_ = position_.pass();
   return loop_.step;
 }
 

@@ -62,6 +62,7 @@ class StepLoop {
   const void* open_ = nullptr;
   Position::InnerLoop loop_;
   uint64_t steps_before_iteration_ = 0;
+  uint32_t first_pass_of_iteration_ = 0;
   bool pause_is_due_ = false;
 };
 

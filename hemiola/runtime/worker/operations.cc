@@ -104,6 +104,7 @@ std::vector<double> Operations::run(const Call& call) {
     generation.meter.work.set_in_collective(false);
   };
   slot_.until_done(attempt, call.before_end);
+  if (call.averages) pass_after_average_ = position_.pass();
   std::vector<double>& sums = totals->reduced;
   if (program_.is_local()) local_.apply_tally(std::span(sums).subspan(call.values.size()));
   sums.resize(call.values.size());

@@ -57,6 +57,7 @@ class Operations {
   // As of the last operation, and equal in all workers.
   bool wants_pause() const { return wants_pause_; }
   uint64_t passes_with_changes() const { return passes_with_changes_; }
+  uint32_t pass_after_average() const { return pass_after_average_; }
   void note_changes() { has_seen_changes_ = true; }
 
   void enter_blocks() { is_in_blocks_ = true; }
@@ -89,6 +90,7 @@ class Operations {
   bool is_in_blocks_ = false, omits_barrier_ = false;
   bool has_written_ = false, has_seen_changes_ = false, wants_pause_ = false;
   uint64_t passes_with_changes_ = 0;
+  uint32_t pass_after_average_ = 0;
 };
 
 }  // namespace hemiola::runtime
