@@ -118,7 +118,11 @@ class ScriptRun {
       }
       add(cell, steps_->is_local() ? own : steps_->result(0)[0]);
       ++variables_.cells;
-      if (script_.evaluates_in_step && step % 8 == 1) evaluate(cell + 1);
+      if (script_.evaluates_in_step && step % 8 == 1) {
+        // Until then, slower workers still average with this one's weights.
+        if (script_.swaps_weights && steps_->is_local()) run_.barrier();
+        evaluate(cell + 1);
+      }
       if (script_.requests_checkpoints && step == 2) run_.checkpoint();
       if (script_.breaks_steps && step + 1 == script_.length) {
         if (steps_->is_local()) run_.barrier();  // `break` does not average

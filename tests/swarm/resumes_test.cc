@@ -2,6 +2,7 @@
 // other numbers of epochs, while nodes fail and join. resume_script.h has the oracle.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
+#include <sysexits.h>
 
 #include <cmath>
 #include <cstdlib>
@@ -43,7 +44,8 @@ Script random_script(uint64_t seed, ModelKind model) {
     *choice = random.chance(0.4);
   }
   script.requests_checkpoints = random.chance(0.2);
-  script.pushes_at_top = random.chance(0.2) && !script.has_steps() && script.outer != Script::Outer::none;
+  script.pushes_at_top =
+      random.chance(0.2) && !script.has_steps() && script.outer != Script::Outer::none;
   return script;
 }
 
@@ -92,7 +94,8 @@ class ResumedJob {
   void edit_script() {
     // A `break` on the way to a position in the middle of an epoch is an error.
     const bool may_shrink = script_.outer != Script::Outer::endless || ending_ == "finish";
-    if (ending_.empty() || random_.chance(0.6)) script_.epochs = from(may_shrink ? 1 : script_.epochs, script_.max_epochs);
+    if (ending_.empty() || random_.chance(0.6))
+      script_.epochs = from(may_shrink ? 1 : script_.epochs, script_.max_epochs);
     script_.prunes_at_end = random_.chance(0.5);
     script_.pushes_at_end = random_.chance(0.5) && !script_.has_steps();
     witness_.most_epochs = std::max(witness_.most_epochs, script_.epochs);
@@ -146,7 +149,8 @@ class ResumedJob {
       if (random_.chance(0.2)) break;
       config.simulation.restarts.push_back({node, at += random_.uniform(0.001, 0.1)});
       story_ += fmt::format(" until {:.4f}", at);
-      if (may_fail) node = static_cast<uint32_t>(random_.below(config.nodes));
+      // Some member must survive, because a simulation has no supervisor to restart the job.
+      if (may_fail && config.nodes > 2) node = static_cast<uint32_t>(random_.below(config.nodes));
     }
     return may_fail;
   }
@@ -174,9 +178,9 @@ class ResumedJob {
     } catch (const Error& error) {
       const ErrorCode code = error.code();
       if (code == ErrorCode::interrupted && config.stop.stop_requested()) return "stop";
-      if (code == ErrorCode::unavailable && config.simulation.power_cut_at < kTimeLimit)
-        return "power cut";
-      witness_.require(may_fail && (code == ErrorCode::state_lost || code == ErrorCode::rows_lost),
+      const bool has_lost_power = std::string_view(error.what()).ends_with("lost power");
+      if (has_lost_power && config.simulation.power_cut_at < kTimeLimit) return "power cut";
+      witness_.require(may_fail && exit_code(code) == EX_TEMPFAIL && !has_lost_power,
                        fmt::format("{}: {}", to_string(code), error.what()));
       return "failure";
     }
