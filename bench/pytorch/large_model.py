@@ -59,7 +59,7 @@ def train(millions: int, scheme: str, steps: int, node: Node) -> None:
             for texts in step:
                 with pace.taking(SHORTEST_MICRO_BATCH_S):
                     task.model(texts).backward()
-                micro_batches += run.is_up_to_date
+                micro_batches += 1
             task.update()
             log("step", number=step.number, peak_bytes=peak_bytes())
         digest = hashlib.sha1()

@@ -121,7 +121,7 @@ def train(task: Task, case: Case, node: Node) -> None:
                 for images, labels in step:
                     with pace.taking(micro_batch_seconds()):
                         nn.functional.cross_entropy(model(images), labels).backward()
-                    micro_batches += run.is_up_to_date
+                    micro_batches += 1
                 with pace.taking(0):
                     optimizer.step()
             scheduler.step()

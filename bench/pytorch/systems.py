@@ -43,15 +43,14 @@ def hemiola_loop(options: Options) -> Loop:
     size = training.shape.micro_batch_size
     run = hemiola.torch.join(training.model, training.optimizer, quiet=True)
     loader = run.loader(training.texts, options.micro_batches * size, size)
-    for _ in run.epochs(10**6):
+    for _ in run.epochs():
         for step in loader:
             own = 0
             for texts in step:
                 training.compute(training.model, texts)
                 own += 1
             training.update()
-            if run.is_up_to_date:
-                log_step(step.number, own, round(step.total_weight / size))
+            log_step(step.number, own, round(step.total_weight / size))
             yield
 
 

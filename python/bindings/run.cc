@@ -96,10 +96,7 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("checkpoint", [](Self self) { self.call_for_effect(std::mem_fn(&Run::checkpoint)); })
       .def("save", [](Self self) { self.call_for_effect(std::mem_fn(&Run::save)); })
       .def("barrier", [](Self self) { self.call_for_effect(std::mem_fn(&Run::barrier)); })
-      .def("commit",
-           [](Self self, const std::string& name) {
-             self.call_for_effect([&](Run& run) { run.commit(name); });
-           })
+      .def("has_state", [](Self self) { return self.call(std::mem_fn(&Run::has_state)); })
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
       .def("replica", &PythonWorker::replica)
@@ -108,9 +105,13 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       "describe", [](Self self, const std::map<std::string, double>& facts, uint64_t examples) {
         self.call_for_effect([&](Run& run) { run.describe(description_of(facts, examples)); });
       });
-  worker.def("epochs", [](Self self, int count) {
-    return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);
-  });
+  worker.def(
+      "epochs",
+      [](Self self, std::optional<int> count) {
+        return self.open_loop([&](Run& run) { return run.epochs(count.value_or(Run::kEndless)); },
+                              kSameValue);
+      },
+      nb::arg().none());
   worker.def(
       "blocks", [](Self self, size_t count, size_t size, bool evaluates, const std::string& data) {
         const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
@@ -250,8 +251,7 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   };
   worker.def("steps_done", getter(&ExactSteps::steps_done))
       .def("loop_number", getter(&ExactSteps::loop_number))
-      .def("is_local", getter(&ExactSteps::is_local))
-      .def("is_up_to_date", getter(&ExactSteps::is_up_to_date));
+      .def("is_local", getter(&ExactSteps::is_local));
 }
 
 }  // namespace

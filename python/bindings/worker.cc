@@ -93,7 +93,7 @@ void PythonWorker::leave(uint64_t loop) {
     const nb::gil_scoped_release released;
     joined_->loops.extract(loop);
   }
-  --depth_;
+  if (--depth_ == 0) saved_parts_.clear();
   is_leaving_loop_ = was_leaving;
 }
 

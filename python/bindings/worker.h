@@ -129,8 +129,9 @@ class PythonWorker {
     });
   }
   std::optional<uint64_t> next(uint64_t loop);
-  // Closes a loop. It never throws for a failed callback, because Python ignores exceptions when it
-  // closes a generator. The next call of the engine raises that exception instead.
+  // Closes a loop, which may copy the state. It never throws for a failed callback, because Python
+  // ignores exceptions when it closes a generator. The next call raises that exception instead,
+  // before the engine can store the incomplete copy.
   void leave(uint64_t loop);
 
   void state(const std::string& name, nb::object save, nb::object load);

@@ -28,14 +28,19 @@ class Faults:
         self._plan, self._due = plan, None
 
     def epochs(self, run):
-        for epoch in run.epochs(EPOCHS):
-            while run.sum(1) < self._plan["nodes"]:  # the last victim has to come back first
-                run.once(lambda: time.sleep(0.1))  # a new process skips this
+        trained = run.state("trained", {"epochs": 0})
+        for _ in run.epochs():
+            if (epoch := trained["epochs"]) == EPOCHS:
+                break
+            if run.sum(1) < self._plan["nodes"]:  # the last victim has to come back first
+                time.sleep(0.1)
+                continue
             self._due = next((fault for fault in self._plan["faults"]
                               if (fault["epoch"], fault["node"]) == (epoch, run.id)), None)
             yield epoch
             while self._due:
                 self.point()
+            trained["epochs"] += 1
 
     def point(self):
         """A place at which a fault may strike."""

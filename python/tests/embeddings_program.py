@@ -7,11 +7,11 @@ import json
 import os
 import signal
 import sys
-import time
 from pathlib import Path
 
 import hemiola.torch
 import torch
+from jobs import wait_for_join_requests
 from torch import nn
 from torch.nn.functional import binary_cross_entropy_with_logits as log_loss
 
@@ -69,8 +69,8 @@ def train(epochs, kills=False, **options):
                     os.kill(os.getpid(), signal.SIGKILL)
             if will_be_killed and epoch == 1:  # the others have taken all blocks
                 os.kill(os.getpid(), signal.SIGKILL)
-            while kills and epoch == 1 and not run.sum(is_replacement):
-                time.sleep(0.1)
+            if kills and epoch == 1:
+                wait_for_join_requests(1)
             assert scheduler.last_epoch == run.steps_done == (epoch + 1) * STEPS
             model.eval()
             run.log(log_loss=run.mean(log_loss(model(ids), labels)

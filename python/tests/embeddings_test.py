@@ -413,7 +413,7 @@ def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from
     check_export()
     assert single_node_loss < 0.52  # guessing gives 0.69, and the true probabilities give 0.49
     script = embeddings_program.__file__
-    assert Job(script, 3, "kill", nodes=2).wait() == 0
+    assert Job(script, 3, "kill", nodes=2, options=["--verbose"]).wait() == 0
     assert hemiola.load(embeddings_program.NAME).summary["survived"]["nodes_lost"] == 1
     assert Job(script, 4, nodes=3, options=["--resume"]).wait() == 0
     result = hemiola.load(embeddings_program.NAME).result
@@ -422,7 +422,8 @@ def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from
 
 
 def test_a_job_whose_dense_part_is_averaged_survives_a_kill_resumes_and_predicts_the_same():
-    job = Job(embeddings_program.__file__, 3, "kill", nodes=2, options=["sync.scheme=diloco"])
+    job = Job(embeddings_program.__file__, 3, "kill", nodes=2,
+              options=["--verbose", "sync.scheme=diloco"])
     assert job.wait() == 0
     record = hemiola.load(embeddings_program.NAME)
     assert record.summary["sync"].startswith("diloco")

@@ -35,7 +35,6 @@ def kinds(events):
 def test_the_callback_gets_the_same_events_as_the_file_before_finish_returns():
     events = []
     run = train(hemiola.Run(quiet=True, on_event=events.append, _events_file="events.jsonl"))
-    run.checkpoint()
     run.finish()
     written = [json.loads(line) for line in Path("events.jsonl").read_text().splitlines()]
     assert [e for e in events if e["event"] != "progress"] == [

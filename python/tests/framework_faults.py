@@ -14,7 +14,7 @@ import signal
 import time
 from pathlib import Path
 
-from jobs import Job, events_in
+from jobs import Job, events_in, wait_for_join_requests
 
 # These count local steps. The nodes sum the values that they log after steps 9, 12 and 15.
 KILLED_AFTER, JOINED_AFTER = 11, 13
@@ -41,10 +41,6 @@ def job_events(kind):
     return events_in(next(Path().glob("job*.jsonl")), kind)
 
 
-def wait_for_joins(count):
-    wait_until(lambda: any(event["nodes_joined"] >= count for event in job_events("nodes_changed")))
-
-
 def note(name, value):
     """Appends a line to a file that all processes share."""
     with open(name, "a") as file:
@@ -57,7 +53,7 @@ def notes(path):
 
 def run_with_faults(program):
     """Returns the results of the two processes that reach the end."""
-    assert Job(program, nodes=2).wait() == 0
+    assert Job(program, nodes=2, options=["--verbose"]).wait() == 0
     assert os.path.islink("first_kill") and os.path.islink("second_kill")
     results = notes("results")
     assert len(results) == 2
@@ -112,7 +108,7 @@ def inflict_faults_between_local_steps(run, steps_done):
         wait_until(lambda: notes("begun").count(KILLED_AFTER - 1) == 2)
         kill_first_at("kill")
     if steps_done == JOINED_AFTER:
-        wait_for_joins(1)
+        wait_for_join_requests(1)
 
 
 def note_micro_batch(step, **values):
@@ -137,7 +133,7 @@ def run_local_steps(program, has_faults, scheme):
 
     With faults the program itself chooses the scheme, and otherwise the launcher does.
     """
-    job = (Job(program, scheme, nodes=2) if has_faults
+    job = (Job(program, scheme, nodes=2, options=["--verbose"]) if has_faults
            else Job(program, nodes=2, options=[f"sync.scheme={scheme}"]))
     assert job.wait() == 0
     first, second = notes("results")

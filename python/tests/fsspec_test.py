@@ -43,7 +43,6 @@ for epoch in run.epochs(epochs):
             exact.contribute([weights - random.random(weights.size, np.float32)], 1)
         weights -= 0.1 * exact.result(0)
     trained.append(epoch)
-run.sum(1)  # a process that has had nothing to train gets the model here
 if run.is_leader:
     with open("result.json", "w") as file:
         json.dump({"hash": hemiola._core.hash_bytes(weights), "epochs": len(trained)}, file)

@@ -28,6 +28,18 @@ def events_in(path, kind, **fields):
     return [event for event in map(json.loads, lines) if wanted <= event.items()]
 
 
+def wait_for_join_requests(count):
+    """Lets a node wait until so many processes have asked to join. It needs the option --verbose.
+
+    Waiting until they have joined would keep the job from reaching the boundary that admits them.
+    """
+    end = time.monotonic() + TIMEOUT_S
+    while sum(event["text"].endswith("asks to join") for path in Path().glob("*.jsonl")
+              for event in events_in(path, "log")) < count:
+        assert time.monotonic() < end, "no process has asked to join"
+        time.sleep(0.02)
+
+
 class Job:
     """A script that runs in the background. Without `nodes` it runs without a launcher.
 

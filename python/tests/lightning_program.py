@@ -1,12 +1,14 @@
 """A small classifier that stops early, for lightning_test.py. As a script, it runs with faults."""
 
 import hashlib
+import os
 import sys
 
 import lightning.pytorch as pl
 import torch
 import torchmetrics
-from framework_faults import interrupt_job, kill_first_at, note, wait_for_joins
+from framework_faults import interrupt_job, kill_first_at, note
+from jobs import wait_for_join_requests
 from lightning.pytorch.callbacks import EarlyStopping, EMAWeightAveraging, ModelCheckpoint
 from lightning.pytorch.loggers import CSVLogger
 from lightning.pytorch.plugins import TorchCheckpointIO
@@ -80,9 +82,16 @@ def make(strategy=None, folder="output", callbacks=(), **options):
                       **defaults | options)
 
 
+class ShrinkInEachEpoch(pl.Callback):
+    """A process that resumes within an epoch calls this hook again, which must have no effect."""
+
+    def on_train_epoch_start(self, trainer, module):
+        next(module.parameters()).data.mul_(0.99)
+
+
 def make_with_average(*callbacks):
     """The final weights of this trainer are a moving average, which only a callback holds."""
-    return make(callbacks=[EMAWeightAveraging(decay=0.5), *callbacks])
+    return make(callbacks=[EMAWeightAveraging(decay=0.5), ShrinkInEachEpoch(), *callbacks])
 
 
 def result_of(trainer, module):
@@ -114,10 +123,11 @@ class FailingClassifier(Classifier):
 class WaitForReplacements(pl.Callback):
     def on_validation_end(self, trainer, module):
         if trainer.global_step == 14:  # in the middle of an epoch, between validating and saving
-            wait_for_joins(1)
+            wait_for_join_requests(1)
 
-    def on_train_end(self, trainer, module):
-        wait_for_joins(2)
+    def on_train_batch_end(self, *_):
+        if os.path.islink("second_kill"):
+            wait_for_join_requests(2)
 
 
 class Interrupt(pl.Callback):

@@ -330,13 +330,6 @@ def test_callbacks_get_their_own_saved_state_in_any_order():
     assert (counter.count, other.count) == (3, 5)
 
 
-def test_states_that_an_earlier_version_saved_without_names_are_restored_in_their_order():
-    counter, other = Counter(), OtherCounter()
-    _state.restore_other_callbacks(program.make(callbacks=[counter, other]),
-                                   [{"count": 3}, {"count": 5}])
-    assert (counter.count, other.count) == (3, 5)
-
-
 def test_a_callback_whose_state_key_changes_during_training_gets_its_state():
     def trainer_that_monitors(metric):
         return pl.Trainer(callbacks=[pl.callbacks.EarlyStopping(metric)], logger=False)

@@ -13,8 +13,9 @@ from pathlib import Path
 
 import hemiola.torch
 import torch
+from jobs import wait_for_join_requests
 from torch import nn
-from torch_program import hash_of, is_first_at, wait_for
+from torch_program import hash_of, is_first_at
 
 EPOCHS, STEPS, BATCH = 3, 40, 48
 
@@ -47,7 +48,7 @@ def main(scheme):
     for _ in run.epochs(EPOCHS):
         model.train()
         for step in loader:
-            assert scheduler.last_epoch == step.number or not run.is_up_to_date
+            assert scheduler.last_epoch == step.number
             for x, y in step:
                 loss = nn.functional.cross_entropy(model(x), y)
                 loss.backward()
@@ -59,7 +60,7 @@ def main(scheme):
             if step.number == 50 and run.is_leader and is_first_at("killed"):
                 os.kill(os.getpid(), signal.SIGKILL)
             if step.number == 70:
-                wait_for("nodes_changed", lambda event: event["nodes_joined"] == 1)
+                wait_for_join_requests(1)
         model.eval()
         run.log(accuracy=run.mean((model(x).argmax(1) == y).float().mean()
                                   for x, y in run.shard(data)))

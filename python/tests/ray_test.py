@@ -135,9 +135,9 @@ def test_a_damaged_model_does_not_prevent_a_resume_and_the_old_checkpoint_is_dro
         assert resumed.is_symlink()
         with hm.join() as run:
             run.table("counts", rows=64, dim=1)
-            for epoch in run.epochs(2):
+            for epoch in run.epochs(3):
                 run.checkpoint()
-                while resumed.is_symlink():
+                while epoch == 2 and resumed.is_symlink():
                     time.sleep(0.02)
     """)
     resumed = Job(script, nodes=2, options=["--on=ray", "--resume"])

@@ -168,7 +168,7 @@ def test_a_node_that_was_removed_while_frozen_ends_without_a_traceback():
         import os, signal, hemiola
         run = hemiola.join(quiet=True)
         try:
-            for epoch in run.epochs(10**9):
+            for epoch in run.epochs():
                 if (run.id, epoch, os.environ["HEMIOLA_RESTARTS"]) == (2, 1, "0"):
                     open("frozen", "w").write(str(os.getpid()))
                     os.kill(os.getpid(), signal.SIGSTOP)

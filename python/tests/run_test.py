@@ -32,8 +32,8 @@ def test_a_run_iterates_over_epochs_and_blocks_and_writes_its_log_to_its_folder(
         run.checkpoint()
 
 
-@pytest.mark.parametrize("method", ["checkpoint", "finish"])
-def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished(method):
+@pytest.mark.parametrize("method", ["barrier", "checkpoint", "finish"])
+def test_a_call_after_an_exception_does_not_record_the_loop_as_finished(method):
     with pytest.raises(hemiola.Error) as raised, hemiola.join(name="crash", quiet=True) as run:
         try:
             for _ in run.epochs(3):
@@ -42,6 +42,46 @@ def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished(me
             getattr(run, method)()
     assert isinstance(raised.value.__context__, ZeroDivisionError)
     assert not list(Path("runs/crash").glob("*/checkpoints/*/manifest.json"))
+
+
+def test_a_refused_push_after_an_exception_ends_the_run_even_if_the_script_ignores_both():
+    with hemiola.join(folder="crash", quiet=True) as run:
+        table = run.table("t")
+        try:
+            for _ in run.epochs(3):
+                raise ZeroDivisionError
+        except ZeroDivisionError:
+            with pytest.raises(hemiola.Error):
+                table.push([1], [[1]])
+    assert not list(Path("crash").glob("**/manifest.json"))
+
+
+def test_a_break_is_noticed_at_once_although_a_variable_refers_to_the_epochs():
+    for _ in range(2):
+        weights = np.zeros(1, np.float32)
+        with hemiola.join(resume="auto", quiet=True) as run:
+            run._exact_steps([], save=lambda: [weights], load=lambda view: np.copyto(
+                weights, np.frombuffer(view, np.float32)))
+            epochs = run.epochs(3)
+            for _ in epochs:
+                weights += 1
+                break
+            weights *= 10
+        assert weights == 10
+
+
+def test_a_callback_that_fails_at_a_break_is_raised_by_the_next_call_and_nothing_is_stored():
+    with pytest.raises(ZeroDivisionError), hemiola.join(folder="failed", quiet=True) as run:
+        run._exact_steps([], save=lambda: [1 / 0], load=print, find_non_finite=str)
+        for _ in run.epochs(3):
+            break
+    assert not list(Path("failed").glob("**/manifest.json"))
+
+
+@pytest.mark.parametrize("name, advice", [("commit", "run.epochs"), ("is_up_to_date", "delete")])
+def test_a_removed_member_says_what_to_do(name, advice):
+    with hemiola.join(quiet=True) as run, pytest.raises(hemiola.Error, match=advice):
+        getattr(run, name)
 
 
 def test_finish_may_follow_a_break_while_an_earlier_exception_is_being_handled():
@@ -209,7 +249,7 @@ def test_a_signal_stops_a_script_with_threads_and_keeps_a_checkpoint():
         import threading, hemiola
         threading.Thread(target=threading.Event().wait, daemon=True).start()
         run = hemiola.join(quiet=True)
-        for epoch in run.epochs(10**9):
+        for epoch in run.epochs():
             run.sum(1)
             open("begun", "w").close()
     """))

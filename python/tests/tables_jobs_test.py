@@ -223,7 +223,7 @@ def test_a_declaration_that_is_rejected_at_the_first_call_fails_the_job():
     assert job.wait() == 1 and "without a replica" in job.output
 
 
-def test_a_loop_with_commit_takes_in_a_replacement_and_resumes_with_its_state():
+def test_an_endless_loop_takes_in_a_replacement_and_resumes_with_its_state():
     script = write_script("""
         import os, signal, sys, hemiola
         from pathlib import Path
@@ -233,12 +233,12 @@ def test_a_loop_with_commit_takes_in_a_replacement_and_resumes_with_its_state():
         counts = run.table("counts", rows=1)
         progress = run.state("progress", {"round": 0, "full_rounds": 0})
         first_round = None
-        while progress["full_rounds"] < int(sys.argv[1]):
-            run.commit()
+        for _ in run.epochs():
+            if progress["full_rounds"] == int(sys.argv[1]):
+                break
             first_round = progress["round"] if first_round is None else first_round
             if doomed and progress["round"] == 3:
                 os.kill(os.getpid(), signal.SIGKILL)
-            counts.pull([0])  # outside a restartable loop, this would make a replacement leave
             if run.id == 0:
                 counts.push([0], [[1]])
             run.step()
@@ -252,34 +252,10 @@ def test_a_loop_with_commit_takes_in_a_replacement_and_resumes_with_its_state():
 
     assert Job(script, 6, "kill", nodes=2).wait() == 0
     first, end = first_and_end(1)
-    assert first >= 2 and first_and_end(0) == [0, end]
+    assert first >= 3 and first_and_end(0) == [0, end]
     assert Job(script, 10, nodes=1, options=["--resume"]).wait() == 0
-    assert first_and_end(0) == [end - 1, end + 4]
+    assert first_and_end(0) == [end, end + 4]
     assert hemiola.load("train").vectors()[1].item() == end + 4
-
-
-def test_a_resumed_run_continues_in_the_second_of_two_calls_of_a_function_with_commit():
-    script = write_script("""
-        import sys, hemiola
-        run = hemiola.join()
-        counts = run.table("counts", rows=2)
-        done = run.state("done", {"0": 0, "1": 0})
-
-        def train(phase, iterations):
-            while done[str(phase)] < iterations:
-                run.commit()
-                counts.push([phase], [[1]])
-                run.step()
-                run.barrier()
-                done[str(phase)] += 1
-
-        train(0, 3)
-        train(1, int(sys.argv[1]))
-        run.barrier()
-    """)
-    assert Job(script, 4, nodes=1).wait() == 0
-    assert Job(script, 6, nodes=1, options=["--resume"]).wait() == 0
-    assert hemiola.load("train").vectors()[1].ravel().tolist() == [3, 6]
 
 
 def test_an_exact_table_stays_exact_if_the_job_is_stopped_after_a_node_has_left_in_a_block():

@@ -19,7 +19,7 @@ PROGRAM = [sys.executable, str(Path(__file__).with_name("torch_program.py"))]
 def launch(nodes, plan, *options, program=PROGRAM):
     """Returns the exit code and the output of the program under `hemiola run`."""
     arguments = [*COMMAND, "run", "-n", str(nodes), "--out", "run", "--events", "events.jsonl",
-                 *options, *program, plan]
+                 "--verbose", *options, *program, plan]
     with open("output", "w") as output:
         supervisor = subprocess.Popen(arguments, stdout=output, stderr=output)
     try:
@@ -91,6 +91,18 @@ def test_a_node_that_runs_out_of_memory_reports_it_and_the_other_finishes(alone)
     code, output = launch(2, "out_of_memory")
     assert code == 0 and "allocate" in output, output
     assert outcome()[:2] == alone
+
+
+@pytest.mark.parametrize("scheme", ["exact", "gossip"])
+def test_a_join_and_a_stop_wait_until_the_weights_of_an_evaluation_are_swapped_back(scheme):
+    program = Path(__file__).with_name("swapping_program.py")
+    job = Job(program, scheme, nodes=2, options=["--verbose"])
+    assert job.wait() == 130
+    last = job.events("nodes_changed")[-1]
+    assert (last["nodes_lost"], last["nodes_joined"]) == (1, 1)
+    resumed = Job(program, scheme, nodes=1, options=["--resume"])
+    assert resumed.wait() == 0
+    assert [event["epoch"] for event in resumed.events("epoch_finished")] == [3]
 
 
 def test_an_example_that_kills_a_loader_process_is_named():

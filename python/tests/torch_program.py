@@ -17,6 +17,7 @@ from pathlib import Path
 import hemiola.torch
 import numpy as np
 import torch
+from jobs import wait_for_join_requests
 from torch import nn
 
 EPOCHS = 4  # each has 10 steps, the last of which has a smaller batch
@@ -108,7 +109,7 @@ def fault_before_update(plan, number, run):
             except ProcessLookupError:
                 pass  # the supervisor has ended it already
     if plan == "chaos" and number == 24:
-        wait_for("nodes_changed", lambda event: event["nodes_joined"] >= 3 and event["nodes"] == 5)
+        wait_for_join_requests(3)
     if plan == "restart" and number == 25 and is_first_at("job_killed"):
         wait_for("checkpoint_saved")
         os.kill(int(Path("supervisor").read_text()), signal.SIGKILL)

@@ -18,7 +18,6 @@ import pytest
 import safetensors.torch
 import torch
 from conftest import ROOT
-from hemiola._runtime import means as _means
 from hemiola.torch._prefetch import Prefetcher
 from hemiola.torch._state import TrainingState
 from torch import nn
@@ -292,7 +291,6 @@ def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
     model[0].weight.grad = torch.ones_like(model[0].weight)
     optimizer.step()
     optimizer.state[model[0].weight]["float32_moment"] = torch.rand(3, 3)
-    state.has_gradients = True
     parts = state.save()
     assert any(np.shares_memory(part, model[1].weight.detach().numpy()) for part in parts[1:])
     names = safetensors.torch.load(b"".join(parts))
@@ -304,7 +302,6 @@ def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
     assert other.hash() == state.hash() and repr(holder.content) == repr(content)
     torch.testing.assert_close(other_optimizer.state_dict()["state"],
                                optimizer.state_dict()["state"], rtol=0, atol=0)
-    assert torch.equal(other_model[0].weight.grad, model[0].weight.grad)
     other_optimizer.param_groups[0]["lr"] *= 2
     assert other.hash() != state.hash()
 
@@ -322,6 +319,28 @@ def test_a_frozen_parameter_that_the_script_changes_is_restored(join, scheme):
                         model[0](batch).sum().backward()
                     model[1].bias.data.add_(1)  # which PyTorch's version counter does not see
         assert model[1].bias == epochs
+
+
+@pytest.mark.parametrize("breaks", [False, True])
+@pytest.mark.parametrize("scheme", ["exact", "gossip", "bsp"])
+def test_a_finished_run_that_has_pruned_its_model_is_resumed_without_that(join, scheme, breaks):
+    for epochs in (1, 1, 3):
+        model = nn.ParameterDict({"weight": torch.zeros(2)})
+        if scheme == "bsp":
+            model.rows = hemiola.torch.Embedding("rows", 1)
+        optimizer = torch.optim.SGD(model.parameters(), lr=1)
+        with join(model, optimizer, scheme=scheme, resume="auto") as run:
+            for epoch in run.epochs(epochs + breaks):
+                for step in run.loader(torch.ones(1), 1, 1):
+                    for _ in step:
+                        (-model.weight.sum()).backward()
+                    optimizer.step()
+                if breaks and epoch == epochs - 1:
+                    break
+            assert model.weight.tolist() == [epochs, epochs]
+            model.weight.data[0] = 0
+            run.save("pruned.safetensors")
+        assert safetensors.torch.load_file("pruned.safetensors")["weight"].tolist() == [0, epochs]
 
 
 def train_two_parameters(join, epochs, groups=("ab",), **settings):
@@ -495,21 +514,6 @@ def test_the_validation_loss_of_the_transformer_example_is_the_mean_over_tokens(
     (folder,) = Path("runs").glob("*/1")
     last = json.loads((folder / "metrics.jsonl").read_text().splitlines()[-1])
     assert (last | last.get("metrics", {}))["validation_loss"] == pytest.approx(expected, rel=1e-4)
-
-
-def test_a_value_from_an_outdated_model_counts_in_a_mean_only_if_there_is_no_other(join,
-                                                                                   monkeypatch):
-    with join(nn.Linear(1, 1)) as run:
-        monkeypatch.setattr(type(run), "is_up_to_date", False)
-        assert run.mean(7.0) == 7.0
-
-        # Imitates a second worker, which is up to date and passes 1.0.
-        terms = _means.terms(1.0, 1)
-        contributions = iter([[1, len(terms), len(terms)**2], terms])
-        with monkeypatch.context() as patch:
-            patch.setattr(run._engine, "call", lambda _, own: [
-                a + b for a, b in zip(own, next(contributions), strict=True)])
-            assert run.mean(7.0) == 1.0
 
 
 def test_the_seed_among_the_settings_decides_the_order_of_the_data(join):

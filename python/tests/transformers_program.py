@@ -1,11 +1,13 @@
 """A tiny GPT-2 that stops early, for transformers_test.py. As a script, it runs with faults."""
 
 import hashlib
+import os
 import sys
 
 import torch
 import transformers
-from framework_faults import interrupt_job, kill_first_at, note, wait_for_joins
+from framework_faults import interrupt_job, kill_first_at, note
+from jobs import wait_for_join_requests
 
 from hemiola.transformers import Trainer
 
@@ -43,7 +45,8 @@ def make(trainer_class=Trainer, dropout=0.1, callbacks=(), **arguments):
     stopping = transformers.EarlyStoppingCallback(4, early_stopping_threshold=0.3)
     return trainer_class(model, transformers.TrainingArguments(**defaults | arguments),
                          train_dataset=texts(65, seed=1), eval_dataset=texts(22, seed=2),
-                         compute_metrics=accuracy, callbacks=[stopping, Reporter(), *callbacks],
+                         compute_metrics=accuracy,
+                         callbacks=[stopping, Reporter(), ShrinkInEachEpoch(), *callbacks],
                          preprocess_logits_for_metrics=lambda logits, labels: logits.argmax(-1))
 
 
@@ -58,6 +61,13 @@ class Reporter(transformers.TrainerCallback):
     def on_log(self, args, state, control, logs, **_):
         if state.is_world_process_zero:
             note(f"{args.output_dir}/reported", without_times(logs) | {"step": state.global_step})
+
+
+class ShrinkInEachEpoch(transformers.TrainerCallback):
+    """A process that joins within an epoch calls this hook again, which must have no effect."""
+
+    def on_epoch_begin(self, args, state, control, model, **_):
+        next(model.parameters()).data.mul_(0.99)
 
 
 def result_of(trainer):
@@ -90,10 +100,11 @@ class FailingTrainer(Trainer):
 class WaitForJoins(transformers.TrainerCallback):
     def on_evaluate(self, args, state, control, **_):
         if state.global_step == 16:  # in the middle of an epoch, between evaluating and saving
-            wait_for_joins(1)
+            wait_for_join_requests(1)
 
-    def on_train_end(self, args, state, control, **_):
-        wait_for_joins(2)
+    def on_step_end(self, args, state, control, **_):
+        if os.path.islink("second_kill"):
+            wait_for_join_requests(2)
 
 
 class InterruptedTrainer(Trainer):

@@ -37,12 +37,9 @@ def reject_unsupported(reasons: dict[str, tuple[Any, str]]) -> None:
             raise Error(f"{option} cannot be used with Hemiola, because {reason}")
 
 
-def require_same_epoch_length(saved: str | None, current: str) -> None:
-    """After a resume with another length, the framework's counters could end its loop early.
-
-    `saved` is None for a job that an earlier version of Hemiola has begun.
-    """
-    if saved not in (None, current):
+def require_same_epoch_length(saved: str, current: str) -> None:
+    """After a resume with another length, the framework's counters could end its loop early."""
+    if saved != current:
         raise Error(f"the job has epochs of {saved}, but this process has {current}; resume with "
                     "the same number of examples, batch size and accumulation, or start a new job "
                     "from the framework's own checkpoint")
@@ -80,14 +77,9 @@ def save_each(objects: Sequence[Any], save: Callable[[Any], Any]) -> dict[str, A
     return {name: save(thing) for name, thing in _by_name(objects).items()}
 
 
-def pair_with_saved(objects: Sequence[Any],
-                    saved: dict[str, Any] | list[Any]) -> list[tuple[Any, Any]]:
+def pair_with_saved(objects: Sequence[Any], saved: dict[str, Any]) -> list[tuple[Any, Any]]:
     """Pairs this process's callbacks or loggers with what save_each() has returned in the job."""
     named = _by_name(objects)
-    if isinstance(saved, list):
-        # Earlier versions saved no names, so only the number of objects can be checked.
-        names = list(named) if len(named) == len(saved) else ["unnamed"] * len(saved)
-        saved = dict(zip(names, saved))
     if named.keys() != saved.keys():
         raise Error(f"the job has saved the state of the callbacks or loggers {list(saved)}, but "
                     f"this process has {list(named)}; use the same ones as when the job began, or "

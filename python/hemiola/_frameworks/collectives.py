@@ -20,7 +20,7 @@ from .packing import has_plain_containers, pack, unpack
 
 T = TypeVar("T")
 
-# The job keeps the result of a sum on every node until the next step, so it must not be large.
+# Every node sends all terms of a sum, and snapshots hold the sums from before the first step.
 MAX_EXCHANGED_BYTES = 2 << 20
 _MAX_BLOCKS = 256
 
@@ -79,8 +79,7 @@ class Collectives:
 
     def _once_without_averaging(self, action: Callable[[], None]) -> None:
         while True:
-            # A new process is up to date after the first sum that it does not merely replay.
-            runs_here = self.run.is_up_to_date and self.run.is_leader
+            runs_here = self.run._has_state and self.run.is_leader
             if runs_here:
                 action()
                 _exit.flush_output()
@@ -132,7 +131,7 @@ class Collectives:
             can_share = True
             for block in self.run.blocks(len(missing), -(-len(missing) // _MAX_BLOCKS)):
                 for index in missing[block]:
-                    if can_share and self.run.is_up_to_date:
+                    if can_share:
                         held[index] = _pack_or_none(compute(index), MAX_EXCHANGED_BYTES // count)
                         can_share = held[index] is not None
             results.update(self._exchange_packed(held, count))

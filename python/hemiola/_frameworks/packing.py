@@ -38,8 +38,8 @@ def has_plain_containers(value: Any) -> bool:
 class StateAtEachStep:
     """For Run.state(): a small state that a new process gets as it was at the start of a step.
 
-    The process then repeats the rest of that step, and must make the same decisions as the others
-    did, for example whether to evaluate, to save or to stop.
+    It cannot be saved with the model, which an emergency checkpoint takes from inside a step, when
+    the framework's counters have already advanced.
     """
 
     def __init__(self, get: Callable[[], Any], restore: Callable[[Any], None]) -> None:

@@ -5,12 +5,14 @@ is one loop of the engine, so a new process learns the job's step before the fra
 """
 
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any, cast
 
 import torch
 
 from .._core import Error
+from .._runtime import state as _state
 from ..torch import Run, Step
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._exact_loader import ExactStep
@@ -148,13 +150,27 @@ class StepLoop:
     def begin(self) -> int | None:
         """Returns the number of the next step, and begins it if that has not happened yet.
 
-        In a new process, this jumps to the job's step and restores the objects of Run.state(). It
-        returns None if the job has left the loop already.
+        In a new process, this jumps to the job's step and loads the snapshot. It returns None if
+        the job has left the loop already.
         """
         if self._index is None:
             self._run._stepper.end_step()
             self._index = next(self._steps, None)
         return self._index
+
+    @contextmanager
+    def undoing_changes(self) -> Iterator[None]:
+        """For hooks that a new process repeats after begin(), such as those of an epoch's start.
+
+        The snapshot already has their effects on the model and on the registered state.
+        """
+        state, objects = self._run._stepper._state, self._run._objects
+        model = b"".join(state.save())  # type: ignore[arg-type]  # arrays are buffers
+        variables = [_state.encode(_state.of(thing), name) for name, thing in objects.items()]
+        yield
+        state.load(memoryview(model))
+        for thing, saved in zip(objects.values(), variables):
+            _state.restore(thing, _state.decode(saved))
 
     def take(self, epoch: int, index: int) -> Step:
         """Returns the step that has begun, with the data of step number `index` of that epoch."""

@@ -21,6 +21,11 @@ from .remote_checkpoints import RemoteCheckpoints
 # These are raised as Error, with a traceback. All other codes become JobEnded.
 USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
 
+# After a `break`, any of these calls may make the engine record the loop as finished.
+_CALLS_THAT_CONFIRM_A_BREAK = frozenset({
+    "barrier", "blocks", "checkpoint", "count_rows", "finish", "next", "once", "owned_keys", "push",
+    "push_tables", "save", "step", "steps", "sum"})
+
 # Every call must know whether it is in a forked child, and os.getpid() is a system call.
 _this_process = [os.getpid()]
 os.register_at_fork(after_in_child=lambda: _this_process.append(os.getpid()))
@@ -43,6 +48,10 @@ class JobEnded(SystemExit):
 
     def __str__(self) -> str:
         return self.message
+
+
+def is_normal_end(error: BaseException | None) -> bool:
+    return error is None or (isinstance(error, SystemExit) and error.code in (None, 0))
 
 
 def describe(error: BaseException) -> str:
@@ -101,9 +110,10 @@ class Engine:
         self._history: list[dict[str, float]] = []  # close() saves this and `_folder`
         self._folder = ""
         self._ending: BaseException | None = None
-        # A generator cannot tell whether it was left by `break` or by an exception.
-        self._has_left_a_loop = False
-        self._handled_before_loop: BaseException | None = None
+        # For the loops that are open, and for those that have just been left early: the exception
+        # that was already being handled when the loop began, by the number of the loop.
+        self._open_loops: dict[int, BaseException | None] = {}
+        self._left_loops: dict[int, BaseException | None] = {}
 
     def _join(self, checkpoint_url: str | None, on_event: EventCallback | None,
               config: dict[str, Any]) -> _core.Worker:
@@ -145,6 +155,10 @@ class Engine:
         if self._user_events and self._is_in_on_event():
             raise Error("on_event runs in a thread of its own, so it cannot use the Run; take what "
                         "it needs from the events")
+        if method == "finish":  # it leaves all loops
+            self._left_loops |= self._open_loops
+        if self._left_loops and method in _CALLS_THAT_CONFIRM_A_BREAK:
+            self._confirm_break()
         try:
             return getattr(worker, method)(*arguments)
         except BaseException as error:
@@ -159,23 +173,28 @@ class Engine:
 
     def loop(self, method: str, *arguments: Any) -> Generator[int, None, None]:
         """The values of one of the engine's loops. Closing the generator leaves the loop."""
-        number, handled_before = self.call(method, *arguments), sys.exception()
+        number = self.call(method, *arguments)
+        self._open_loops[number] = sys.exception()
         try:
             while (value := self.call("next", number)) is not None:
-                self._has_left_a_loop = False
                 yield value
-        except GeneratorExit:
-            self._has_left_a_loop, self._handled_before_loop = True, handled_before
+        except BaseException:
+            self._left_loops[number] = self._open_loops[number]
             raise
         finally:
+            del self._open_loops[number]
             if self._worker and self.is_open:
                 self._worker.leave(number)
 
-    def exception_that_left_a_loop(self) -> BaseException | None:
-        """The exception that is being handled, if it may have ended the last loop."""
+    def _confirm_break(self) -> None:
+        """Fails this node if an exception has left a loop, which a generator takes for a break."""
         error = sys.exception()
-        is_new = self.is_open and self._has_left_a_loop and error is not self._handled_before_loop
-        return error if is_new else None
+        if not is_normal_end(error) and error not in self._left_loops.values():
+            self.close(error)
+            raise Error("an exception has left the training loop, so the model may be half "
+                        "updated; remove this call from `except` and `finally`, and resume from "
+                        "the last checkpoint")
+        self._left_loops.clear()
 
     def history(self) -> list[dict[str, float]]:
         return self.call("history") if self.is_open else self._history

@@ -79,7 +79,3 @@ class ExactSteps:
     @property
     def is_local(self) -> bool:
         return self._engine.call("is_local")
-
-    @property
-    def is_up_to_date(self) -> bool:
-        return self._engine.call("is_up_to_date")

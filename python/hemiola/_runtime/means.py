@@ -1,6 +1,6 @@
 """Means of numbers and of dicts for Run.mean(), and sums of dicts for Run.sum().
 
-The engine only adds up vectors of floats. A worker that has had no batch, or that replays a mean
+The engine only adds up vectors of floats. A worker that has had no batch, or that skips a mean
 which the job has completed, gets nothing but those sums, and must still return a dict with the
 right keys. So each value carries its keys with it, as whole numbers whose sums are exact:
 
@@ -80,7 +80,7 @@ def sum_of_dicts(own: Mapping[Any, Any],
     key_hash = checksum(json.dumps([str(key) for key in keys]).encode()) % 2**20
     workers, hashes, squares, *sums = sum_over_workers(
         [1, key_hash, key_hash**2, *(number(own[key]) for key in keys)])
-    # The second condition is for a replayed sum, which does not include this worker's hash.
+    # The second condition is for a sum from a snapshot, which lacks this worker's hash.
     if not are_all_equal(workers, hashes, squares) or hashes != workers * key_hash:
         raise Error("the dicts given to sum() must have the same keys in all workers, but not all "
                     f"have this worker's {reprlib.repr(keys)}; give missing keys the value 0")
@@ -100,13 +100,13 @@ class Sums:
         self.terms = [a + b for a, b in zip(self.terms, new)] if self.terms else new
 
     def mean_over_workers(self, sum_over_workers: Callable[[list[float]], list[float]]) -> Any:
-        """Returns None if no worker has a value."""
+        """Returns NaN if no worker has a value."""
         # A worker without values first learns from the others how many terms there are.
         size = len(self.terms)
         workers, sizes, squares = sum_over_workers([min(size, 1), size, size**2])
         if not are_all_equal(workers, sizes, squares):
             raise Error(UNEQUAL_KEYS)
         if workers == 0:
-            return None
+            return math.nan
         agreed = int(sizes / workers)
         return mean_of(sum_over_workers(self.terms if size == agreed else [0] * agreed))

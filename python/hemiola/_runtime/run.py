@@ -1,22 +1,19 @@
 """Run: one worker's handle on a job, as in include/hemiola/run.h. See docs/python/run.md.
 
 Loops and most methods are collective: all workers call them in the same order, and get the same
-result. A process that joins a running job starts the script from the top. epochs() jumps to the
-job's current epoch, and completed operations return their recorded results at once.
+result. docs/concepts/joining-and-resuming.md says what they do in a new process.
 """
 
 import collections
 import contextlib
 import faulthandler
-import math
 import os
 import re
 import signal
 import sys
-import traceback
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, Self, SupportsFloat, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsFloat, TypeVar
 
 import numpy as np
 
@@ -28,12 +25,18 @@ from .._core import Error
 from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, state as _state
 from .declarations import RowOptimizer
-from .engine import Engine, describe
+from .engine import Engine, describe, is_normal_end
 from .exact_steps import AveragedValues, ExactSteps, find_non_finite_array
 from .table import (KeySampler, Table, declare_replica, number_of, prefetch_tables, pull_tables,
                     push_tables)
 
 Stateful = TypeVar("Stateful")
+
+_REMOVED = {
+    "commit": "commit() has been removed; write `for i in run.epochs():` instead, and end that "
+              "loop with `break`",
+    "is_up_to_date": "is_up_to_date has been removed; delete the check, because a step and the "
+                     "code after the loop always have the job's model"}
 
 
 class Result(NamedTuple):
@@ -68,13 +71,17 @@ def setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[st
             for key, value in settings.items()]
 
 
-def _call_stack() -> str:
-    """The line numbers of the calls that have led here, which identify a place in the script."""
-    return " ".join(str(line) for _, line in traceback.walk_stack(sys._getframe()))
+class _Epochs:
+    """Only the `for` statement owns the generator, so a `break` closes it at once.
 
+    A generator that a variable or a progress bar refers to would stay open.
+    """
 
-def _is_normal_end(error: BaseException | None) -> bool:
-    return error is None or (isinstance(error, SystemExit) and error.code in (None, 0))
+    def __init__(self, generate: Callable[[], Generator[int, None, None]]) -> None:
+        self._generate = generate
+
+    def __iter__(self) -> Generator[int, None, None]:
+        return self._generate()
 
 
 class Run:
@@ -84,7 +91,7 @@ class Run:
     When the job ends early for this process, the next call raises JobEnded.
     """
 
-    _shards_evaluate = False  # shard() does not count as evaluation: NumPy code may train on it
+    _shards_evaluate = False  # NumPy code may train on a shard()
 
     def __init__(self, name: str | None = None, scheme: str | None = None, seed: int = 1,
                  folder: str | os.PathLike | None = None,
@@ -127,6 +134,12 @@ class Run:
 
     def __repr__(self) -> str:
         return f"<Run, worker {self._id} of {self._workers}>"
+
+    if not TYPE_CHECKING:  # a type checker would accept every attribute
+        def __getattr__(self, name: str) -> Any:
+            if name in _REMOVED:
+                raise Error(_REMOVED[name])
+            return object.__getattribute__(self, name)
 
     def _name_and_folder(self) -> tuple[str, str]:
         folder = self._result.folder if self._result else self._engine.folder()
@@ -211,41 +224,30 @@ class Run:
 
     # Loops
 
-    def epochs(self, count: int) -> Generator[int, None, None]:
-        """Yields the numbers 0 to count - 1, or those from the job's current epoch on.
+    def epochs(self, count: int | None = None) -> Iterable[int]:
+        """The run's one loop over epochs: from the job's current epoch to count - 1, or endless.
 
         The end of an epoch reports it, and writes a checkpoint if one is due. All workers may leave
         the loop together with `break`.
         """
-        count = whole_number(count, "the number of epochs", most=2**31 - 1)
+        if count is not None:
+            count = whole_number(count, "the number of epochs", most=2**31 - 1)
+        return _Epochs(lambda: self._epochs(count))
+
+    def _epochs(self, count: int | None) -> Generator[int, None, None]:
         return self._engine.loop("epochs", count)
-
-    def commit(self, name: str = "") -> None:
-        """Lets a process that resumes or catches up continue a loop that does not use epochs().
-
-        Keep the loop's counter in state(), and call this first in every iteration. It records the
-        objects of state() and sends no message. In a new process, the first call restores them to
-        the start of the last iteration in which the job has completed a collective operation.
-
-        A new loop begins whenever the call stack differs from that of the previous call. If several
-        loops have the same stack, as in `for phase in phases: while ...`, give each a `name`, which
-        then identifies the loop instead.
-        """
-        if not isinstance(name, str):
-            raise Error(f"the name of a loop must be a string, not {type(name).__name__}")
-        self._engine.call("commit", name or _call_stack())
 
     def blocks(self, count: int, size: int, *,
                evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
 
         Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
-        all blocks are done, and must not be left earlier. With `evaluates`, the run's report counts
-        its time as evaluating. The workers compare `count`, `size` and `data`, a short description.
+        all blocks are done, and must not be left earlier. With `evaluates`, or inside mean(), it is
+        an evaluation. The workers compare `count`, `size` and `data`, a short description.
         """
         count = whole_number(count, "the number of examples")
         size = whole_number(size, "the block size", 1)
-        starts = self._engine.loop("blocks", count, size, evaluates, data)
+        starts = self._engine.loop("blocks", count, size, evaluates or self._is_in_mean, data)
         with contextlib.closing(starts):
             for start in starts:
                 self._block = slice(start, min(start + size, count))
@@ -328,12 +330,7 @@ class Run:
                         "each shard")
         if loops:
             return _means.mean_of(self._engine.call("block_totals")[_means.FIRST_BLOCK_SUM:])
-        mean = self._mean_over_workers(outside_blocks)
-        return math.nan if mean is None else mean
-
-    def _mean_over_workers(self, own: _means.Sums) -> Any:
-        """The mean of all workers' values, or None if there are none."""
-        return own.mean_over_workers(lambda terms: self._engine.call("sum", terms))
+        return outside_blocks.mean_over_workers(lambda terms: self._engine.call("sum", terms))
 
     def sum(self, value: Any) -> Any:
         """The sum of a number, an array or a dict of numbers over the workers, in float64.
@@ -358,8 +355,7 @@ class Run:
     def owned_keys(self, table: Table) -> np.ndarray:
         """Returns this worker's share of the table's ids, as int64. Each id goes to one worker.
 
-        A worker that is catching up gets none, and the ids of a worker that fails are not given to
-        another.
+        The ids of a worker that fails are not given to another.
         """
         return self._engine.call("owned_keys", number_of(table, self._engine))
 
@@ -380,19 +376,11 @@ class Run:
         self._engine.call("once", call_and_flush)
 
     def checkpoint(self) -> None:
-        """Writes a checkpoint now, in addition to those of the setting checkpoint.every.
+        """Requests a checkpoint at the next boundary, in addition to those of checkpoint.every.
 
-        If that setting is "none", this only prints a warning.
+        Outside the training loop, or if that setting is "none", this only prints a warning.
         """
-        self._refuse_after_exception("checkpoint()")
         self._engine.call("checkpoint")
-
-    def _refuse_after_exception(self, call: str) -> None:
-        """The engine would take an exception for a `break`, and record the loop as finished."""
-        if self._engine.exception_that_left_a_loop():
-            raise Error(f"{call} cannot follow an exception that has left the training loop, "
-                        "because the model may be half updated; remove it from `except` and "
-                        "`finally`, and resume from the last regular checkpoint")
 
     def save(self, path: str | os.PathLike | None = None) -> None:
         """Saves the model, so that it appears completely or not at all.
@@ -428,8 +416,6 @@ class Run:
         `with` statement. Do not call it in a `finally` block: it raises Error if an exception has
         left the training loop.
         """
-        if not _is_normal_end(sys.exception()):
-            self._refuse_after_exception("finish()")
         return self._finish()
 
     def _finish(self, exit: BaseException | None = None) -> Result:
@@ -450,10 +436,8 @@ class Run:
         """Registers a small object that must outlive an epoch, and returns it.
 
         It is a dict, or has state_dict() and load_state_dict(), and must be the same in all
-        workers. It is recorded at the start of each epoch or step, and by commit(). A process that
-        resumes or catches up gets it as it was then, and runs the script from there. A script that
-        uses none of these never records it, and a new process computes it again from the top. Call
-        this before the first loop.
+        workers. It is part of the snapshot that a new process loads. Call this before the first
+        loop.
 
         Restoring a dict replaces its entries by new objects, so always reach an array or a list
         through the dict. Another variable that refers to it is not restored.
@@ -531,6 +515,11 @@ class Run:
         self._save_exact_state = save
         return ExactSteps(self._engine)
 
+    @property
+    def _has_state(self) -> bool:
+        """False while a new process is on its way to the job's position."""
+        return self._engine.call("has_state")
+
     def _release(self) -> None:
         """Called when the run ends. Drop all views of ExactSteps.result(), to free the engine."""
 
@@ -539,7 +528,7 @@ class Run:
         if not self._engine.is_open:
             return
         try:
-            if _is_normal_end(error):
+            if is_normal_end(error):
                 self._finish(error)
         except Exception as failure:
             error = failure

@@ -7,7 +7,6 @@ import lightning.pytorch as pl
 import torch
 from lightning.pytorch.callbacks import Checkpoint, EarlyStopping, WeightAveraging
 
-from .._core import Error
 from .._frameworks import pair_with_saved, require_same_epoch_length, save_each
 from ._logged_values import describe, replay
 
@@ -70,7 +69,7 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
 
 
 def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
-    require_same_epoch_length(saved.get("epoch_length"), _epoch_length(trainer))
+    require_same_epoch_length(saved["epoch_length"], _epoch_length(trainer))
     epoch_loop = trainer.fit_loop.epoch_loop
     for prefix, loop in _loops(trainer).items():
         # load_state_dict() would also adjust the loop's counters, as for a resume.
@@ -97,14 +96,6 @@ def _state_of(callback: pl.Callback) -> dict[str, Any]:
                                 callback._latest_update_epoch)}
 
 
-def _restore_average(callback: WeightAveraging, state: dict[str, Any]) -> None:
-    if "average" not in state:
-        raise Error("the job was begun by an earlier version of Hemiola, which did not save the "
-                    "average of WeightAveraging; start a new job from Lightning's own checkpoint")
-    average, callback._latest_update_epoch = state["average"]
-    callback._average_model.load_state_dict(average)
-
-
 def other_callback_states(trainer: pl.Trainer) -> dict[str, Any]:
     """Returns the callback states that progress() omits. They may be as large as the model."""
     return save_each(_callbacks(trainer, deciding=False), _state_of)
@@ -113,6 +104,7 @@ def other_callback_states(trainer: pl.Trainer) -> dict[str, Any]:
 def restore_other_callbacks(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
     for callback, state in pair_with_saved(_callbacks(trainer, deciding=False), saved):
         if isinstance(callback, WeightAveraging):
-            _restore_average(callback, state)
+            average, callback._latest_update_epoch = state["average"]
+            callback._average_model.load_state_dict(average)
         if state:
             callback.load_state_dict(state)

@@ -19,7 +19,7 @@ from lightning.pytorch.trainer.states import TrainerFn
 from .. import torch as hemiola_torch
 from .._core import Error
 from .._frameworks.collectives import Collectives
-from .._frameworks.packing import StateAtEachStep, StateWithModel, pack, unpack
+from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
 from ..torch._refusals import state_objects
 from . import _loggers, _state
@@ -87,8 +87,9 @@ class _BeforeCallbacks(pl.Callback):
         trainer.strategy._tally.add_up(trainer, trainer.strategy._collectives)
 
     def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
-        trainer.strategy._leave_loop()
+        trainer.strategy._before_first_step.close()
         trainer.strategy._collectives.average_models()
+        trainer.strategy._leave_loop()  # it takes the last snapshot
 
 
 def _leave_signals_to_hemiola() -> None:
@@ -190,9 +191,8 @@ class Strategy(SingleDeviceStrategy):
         if self._loop.begin() != 0:
             _state.cancel_resume(trainer)
             # Lightning is about to start the job's current epoch as if it were new, which resets
-            # its counters. So restore them just before the first step.
-            progress = pack(self._progress())
-            self._before_first_step.callback(lambda: self._restore_progress(unpack(progress)))
+            # its counters and calls hooks.
+            self._before_first_step.enter_context(self._loop.undoing_changes())
             self._before_first_step.enter_context(self._collectives.local())
         for callback in trainer.callbacks:
             if isinstance(callback, ProgressBar) and not self.run.is_leader:
@@ -292,9 +292,8 @@ class Strategy(SingleDeviceStrategy):
 
     def save_checkpoint(self, checkpoint: dict[str, Any], filepath: Any,
                         storage_options: Any = None) -> None:
-        # If the model may still be loaded or averaged before write() runs, then `checkpoint` is out
-        # of date by then, and must be created again.
-        is_final = not self.run or (self.run.is_up_to_date and not self.run.averages)
+        # Averaging the models before write() makes `checkpoint` out of date.
+        is_final = not (self.run and self.run.averages)
 
         def write() -> None:
             connector = self.lightning_module.trainer._checkpoint_connector
@@ -312,9 +311,6 @@ class Strategy(SingleDeviceStrategy):
             self._collectives.once(action)
         else:
             action()
-
-    def on_train_end(self) -> None:
-        self.run.sum(0)  # a process that has joined after the last step gets the model here
 
     def _leave_loop(self) -> None:
         self._before_first_step.close()

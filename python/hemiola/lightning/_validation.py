@@ -50,12 +50,10 @@ class SharedValidation:
         self._trainer = trainer
         self._collectives = collectives
         self._is_shared = not _may_accumulate(trainer)
-        self._was_up_to_date = True
         self._outputs: dict[int, list[Any] | None] = {}  # by the number of the DataLoader
 
     def begin(self) -> None:
         self._collectives.average_models()
-        self._was_up_to_date = self._collectives.run.is_up_to_date
         self._outputs = {}
 
     def step(self, validation_step: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
@@ -74,8 +72,7 @@ class SharedValidation:
     def agree_on_metrics(self) -> None:
         """Gives all nodes the metrics of one node. Runs after a validation, before callbacks."""
         trainer = self._trainer
-        local_metrics = {0: dict(trainer.callback_metrics)} if self._was_up_to_date else {}
-        agreed = self._collectives.exchange(local_metrics, 1).get(0, {})
+        agreed = self._collectives.exchange({0: dict(trainer.callback_metrics)}, 1).get(0, {})
         # Otherwise this node's own results would overwrite the agreed metrics.
         trainer._logger_connector.reset_results()
         trainer.callback_metrics.update(agreed)

@@ -37,7 +37,7 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
     """Calls `function(*arguments)` in each node, and returns what it has returned in one of them.
 
     The function joins the job as a script does. A node that is lost is started again in a new
-    actor, and catches up. Ctrl-C stops the job with a checkpoint, and raises KeyboardInterrupt.
+    actor, and rejoins. Ctrl-C stops the job with a checkpoint, and raises KeyboardInterrupt.
 
     Args:
         nodes: how many processes run the function.

@@ -7,7 +7,6 @@ from typing import Any
 import torch
 
 from .._core import Error
-from .._runtime.means import Sums
 from ._devices.choice import device_of
 from ._exact_loader import ExactLoader
 from ._gradients import Gradients
@@ -78,16 +77,6 @@ class ExactRun(Run):
     @property
     def steps_done(self) -> int:
         return self._stepper.engine.steps_done
-
-    @property
-    def is_up_to_date(self) -> bool:
-        return self._stepper.engine.is_up_to_date
-
-    def _mean_over_workers(self, own: Sums) -> Any:
-        # A new process may have computed its values with an outdated model, so they count only if
-        # no worker has better ones, as in a run that has just resumed.
-        mean = super()._mean_over_workers(own if self.is_up_to_date else Sums())
-        return super()._mean_over_workers(own) if mean is None else mean
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         if self.averages and options.micro_batch_size is None:

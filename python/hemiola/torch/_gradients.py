@@ -63,8 +63,7 @@ class Gradients:
     def assign(self, result: Results) -> None:
         """Sets `.grad` of each parameter that some micro-batch has used to the step's result."""
         for number, parameter in enumerate(self._parameters):
-            # A process that replays a step may not have unfrozen the parameter yet.
-            mean = result(number) if parameter.requires_grad else None
+            mean = result(number)
             if mean is None:
                 continue
             gradient = mean.view(parameter.shape)

@@ -99,7 +99,7 @@ def _groups(layout: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [group for entry in layout for group in entry["groups"]]
 
 
-def laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+def _laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
     """Gives a tensor the parameter's device and order in memory, which fused kernels rely on."""
     if tensor.is_sparse or parameter.is_contiguous():
         return tensor.to(parameter.device)
@@ -117,5 +117,5 @@ def _load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> 
             for key, tensor in saved["state"].get(number, {}).items():
                 if isinstance(tensor, torch.Tensor) and key != "step":
                     optimizer.state[parameter][key] = (
-                        laid_out_as(parameter, tensor) if tensor.shape == parameter.shape
+                        _laid_out_as(parameter, tensor) if tensor.shape == parameter.shape
                         else tensor.to(parameter.device))

@@ -72,14 +72,8 @@ class Run(_run.Run, abc.ABC):
             for block in blocks:
                 yield load_examples(data, range(block.start, block.stop), collate_fn)
 
-    def epochs(self, count: int) -> Generator[int, None, None]:
-        """As hemiola.Run.epochs(). Each epoch begins with the same random state on all nodes."""
-        return self._random_state.seed_iterations(super().epochs(count), int)
-
-    def commit(self, name: str = "") -> None:
-        """Raises Error, because the loops of a PyTorch run record their progress themselves."""
-        raise Error("commit() is not for a PyTorch run; loop over run.epochs() or run.loader(), "
-                    "which record their progress themselves")
+    def _epochs(self, count: int | None) -> Generator[int, None, None]:
+        return self._random_state.seed_iterations(super()._epochs(count), int)
 
     def blocks(self, count: int, size: int, *,
                evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
@@ -96,11 +90,6 @@ class Run(_run.Run, abc.ABC):
     @abc.abstractmethod
     def steps_done(self) -> int:
         """The number of steps that the job has taken, over all loaders and epochs."""
-
-    @property
-    @abc.abstractmethod
-    def is_up_to_date(self) -> bool:
-        """False in a new process until it has the job's model. Its earlier results are invalid."""
 
     @abc.abstractmethod
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:

@@ -19,7 +19,7 @@ from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, OutsideBuffers
 from ._devices.hashes import combine_hashes, hash_each
 from ._devices.transfers import numbers
-from ._optimizers import Optimizers, laid_out_as
+from ._optimizers import Optimizers
 from ._parameters import Parameters
 
 _SMALL_STATE_BYTES = 64 * 1024
@@ -46,8 +46,6 @@ class TrainingState:
         self.buffers = Buffers(model)
         self.buffers_at_join = BuffersAtJoin(model)
         self.outside_buffers = OutsideBuffers(model, objects)
-        # Between the commit of a step and its end, the optimizer may still need the gradients.
-        self.has_gradients = False
         self.optimizers = optimizers
         self._optimizer_states = Optimizers(model, optimizers)
         self._objects = objects
@@ -123,11 +121,9 @@ class TrainingState:
         def read(encoded: Any) -> Any:
             return decode(encoded, reader.tensor)
 
-        # Older checkpoints have no layout.
-        layout = structure.get("optimizer_layout", self._optimizer_states.layout)
+        layout = structure["optimizer_layout"]
         self._optimizer_states.adopt_layout(layout)
-        gradients, frozen = read(structure["gradients"]), set(structure["frozen"])
-        changed_frozen = set(structure.get("changed_frozen", []))  # older checkpoints have none
+        frozen, changed_frozen = set(structure["frozen"]), set(structure["changed_frozen"])
         for name in changed_frozen:
             if not self.parameters.by_name[name].is_sparse:
                 self.parameters.by_name[name].copy_(reader.tensor(f"model.{name}"))
@@ -135,7 +131,6 @@ class TrainingState:
             if f"model.{name}" in reader and name not in changed_frozen:
                 self.parameters.never_trained.discard(name)
             parameter.requires_grad_(name not in frozen)
-            parameter.grad = laid_out_as(parameter, gradients[name]) if name in gradients else None
         for name, tensor in self._model_tensors().items():
             if name in reader and not tensor.is_sparse:
                 tensor.copy_(reader.tensor(name))
@@ -157,9 +152,7 @@ class TrainingState:
             "optimizers": self._optimizer_states.state_dicts(),
             "state": [thing.state_dict() for thing in self._objects],
             "extra": [module.get_extra_state() for module in self._modules_with_extra_state],
-            "frozen": [name for name, parameter in trainable if not parameter.requires_grad],
-            "gradients": {name: parameter.grad for name, parameter in trainable
-                          if self.has_gradients and parameter.grad is not None}}
+            "frozen": [name for name, parameter in trainable if not parameter.requires_grad]}
         return {name: encode(part, name, tensors) for name, part in parts.items()}
 
 
@@ -171,8 +164,8 @@ def modules_with_extra_state(model: torch.nn.Module) -> dict[str, torch.nn.Modul
 class SmallState:
     """Presents an object of `state=` to Run.state() for as long as it is small and has no tensors.
 
-    A node that joins repeats a part of the program before it gets the whole state. It must make the
-    same decisions there as the others did, for example about the best accuracy so far.
+    A new process runs the top of an epoch before it loads the model. It must make the same
+    decisions there as the others did, for example whether to evaluate.
     """
 
     def __init__(self, thing: Any) -> None:

@@ -88,7 +88,6 @@ class Stepper:
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
         self._remove_hooks()
-        self._state.has_gradients = True
         if self._local_gradients:
             self._local_gradients.assign()
             self._local_gradients = None
@@ -101,7 +100,6 @@ class Stepper:
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
         self._remove_hooks()
-        self._state.has_gradients = False
 
     def _remove_hooks(self) -> None:
         while self._hooks:

@@ -110,16 +110,7 @@ class SingleWriter:
         self._allows_epoch_begin = False
 
         def dispatch(event: str, args: Any, state: Any, control: Any, **options: Any) -> Any:
-            own_history = state.log_history
-
-            def call() -> Any:
-                if event == "on_log" and state.log_history is not own_history:
-                    # This process has just received the job's state. It computed the logs in a step
-                    # that it only replayed, without gradients, so the job's entry replaces them.
-                    options["logs"].update({name: value for name, value
-                                            in state.log_history[-1].items() if name != "step"})
-                return call_event(event, args, state, control, **options)
-
+            call = partial(call_event, event, args, state, control, **options)
             if event == "on_epoch_begin" and not self._allows_epoch_begin:
                 # Ignore this call from Trainer's loop, which also visits the finished epochs.
                 return control
@@ -169,8 +160,7 @@ class SingleWriter:
                                self.state.best_model_checkpoint, use_mtime=True)
 
         self._collectives.once(write)
-        if (self.args.load_best_model_at_end and self._collectives.run.is_up_to_date
-                and name not in os.listdir(output_dir)):
+        if self.args.load_best_model_at_end and name not in os.listdir(output_dir):
             raise Error(f"this node does not see {name} in {output_dir}, but all nodes must share "
                         "output_dir for load_best_model_at_end; use a shared file system")
 

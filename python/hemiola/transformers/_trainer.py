@@ -106,7 +106,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._last_mean_loss = 0.0  # used for local steps whose tallies have all been lost
         self._position = (0, 0)  # the epoch of the next step, and its number in that epoch
         self._start_time = 0.0  # of the job's training, by this node's clock
-        self._last_update: tuple[Any, ...] = (None, None, None)  # step, gradient norm, LR
+        self._mean_gradient_norm: dict[int, float | None] = {}  # of the last tallies, by step
 
     def train(self, resume_from_checkpoint: str | bool | None = None, trial: Any = None,
               *arguments: Any, **options: Any) -> Any:
@@ -174,12 +174,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             return
         steps_done = self._position[1]
         if steps_done:
-            # The job's progress already includes the effects of on_epoch_begin, so this process
-            # calls the callbacks on its own and then restores the progress.
-            progress = self._progress()
-            with self._collectives.local():
+            with self._collectives.local(), self._loop.undoing_changes():
                 self._begin_epoch()
-            self._restore_progress(progress)
         else:
             self._begin_epoch()
         options.update(
@@ -247,27 +243,22 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._steps_in_tally = 0
         self.current_flos += totals.operations
         self.state.num_input_tokens_seen += totals.tokens
-        step, _, learning_rate = self._last_update
-        self._last_update = (step, totals.gradient_norm, learning_rate)
+        self._mean_gradient_norm = {self.state.global_step: totals.gradient_norm}
 
     def _maybe_log_save_evaluate(self, tr_loss: torch.Tensor, grad_norm: Any, model: Any,
                                  trial: Any, epoch: int, ignore_keys: Any, start_time: float,
                                  learning_rate: float | None = None) -> None:
-        # Trainer calls this a second time at the end of an epoch. By then a new process may have
-        # received the job's true values, while the arguments are still those of a replayed step.
-        if self._last_update[0] != self.state.global_step:
-            self._last_update = (self.state.global_step, grad_norm, learning_rate)
         self._tally.end_step(grad_norm)
         if self.control.should_log or self.control.should_evaluate or self.control.should_save:
             self._add_up_tallies()
-        _, grad_norm, learning_rate = self._last_update
+        grad_norm = self._mean_gradient_norm.get(self.state.global_step, grad_norm)
         super()._maybe_log_save_evaluate(self._tr_loss, grad_norm, model, trial, epoch, ignore_keys,
                                          self._start_time, learning_rate=learning_rate)
 
     def _finalize_training(self, trial: Any, num_train_samples: int, start_time: float) -> Any:
-        self._loop.close()
         self._add_up_tallies()
         self._collectives.average_models()
+        self._loop.close()  # it takes the last snapshot
         self._remove_all_but_best_checkpoint()
         # Hide the checkpoints from Trainer's own removal, which raises if the best one is missing.
         with patch_attributes(self, _get_output_dir=lambda trial: os.devnull):
@@ -285,15 +276,15 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _restore_progress(self, progress: list[Any]) -> None:
         state_fields, trainer_fields, callbacks = progress
-        require_same_epoch_length(trainer_fields.get("_epoch_length"), self._epoch_length)
+        require_same_epoch_length(trainer_fields["_epoch_length"], self._epoch_length)
         self.state.__dict__.update(state_fields)
         self.__dict__.update(trainer_fields)
         for callback, attributes in pair_with_saved(self._stateful_callbacks(), callbacks):
             vars(callback).update(attributes)
 
     def _history(self) -> list[Any]:
-        return [self.state.log_history, self._last_update, time.time() - self._start_time]
+        return [self.state.log_history, time.time() - self._start_time]
 
     def _restore_history(self, history: list[Any]) -> None:
-        self.state.log_history, self._last_update, seconds = history
+        self.state.log_history, seconds = history
         self._start_time = time.time() - seconds

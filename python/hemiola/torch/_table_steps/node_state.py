@@ -1,6 +1,6 @@
 """The part of the training state that is not averaged, so that every node has its own.
 
-A process that joins or resumes gets the leader's state from the start of the epoch.
+A process that joins or resumes gets the leader's state from the start of the current pass.
 """
 
 import json
@@ -53,24 +53,21 @@ class NodeState:
         reader = _safetensors.Reader(memoryview(file))
         parts = {name: decode(part, reader.tensor)
                  for name, part in json.loads(reader.metadata["structure"]).items()}
-        # Older checkpoints have neither a layout nor the classes.
-        layout = parts.get("optimizer_layout", self._optimizers.layout)
+        layout = parts["optimizer_layout"]
         self._optimizers.adopt_layout(layout)
-        require_equal("the objects of state=", parts.get("state_classes", self._classes_of_objects),
-                      self._classes_of_objects)
+        require_equal("the objects of state=", parts["state_classes"], self._classes_of_objects)
         for thing, saved in zip(self._objects, parts["state"], strict=True):
             thing.load_state_dict(saved)
         self._optimizers.load(parts["optimizers"], layout)
         for name, buffer in self._buffers().items():
             buffer.copy_(parts["buffers"][name])
-        # Older checkpoints have none of the following parts.
-        for name, requires_grad in parts.get("requires_grad", {}).items():
+        for name, requires_grad in parts["requires_grad"].items():
             self._trainable[name].requires_grad_(requires_grad)
-        for embedding, is_frozen in zip(self._embeddings, parts.get("frozen_embeddings", [])):
+        for embedding, is_frozen in zip(self._embeddings, parts["frozen_embeddings"]):
             embedding.requires_grad_(not is_frozen)
         for name, parameter in self._frozen.by_name.items():
-            if name in parts.get("changed_frozen", {}):
+            if name in parts["changed_frozen"]:
                 parameter.copy_(parts["changed_frozen"][name])
         for name, module in self._modules_with_extra_state.items():
-            if name in parts.get("extra_state", {}):
+            if name in parts["extra_state"]:
                 module.set_extra_state(parts["extra_state"][name])

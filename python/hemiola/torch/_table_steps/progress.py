@@ -44,7 +44,7 @@ class Progress:
 
         The count need not be zero, because a saved model that the job starts from has this table.
         """
-        for _ in self._run.blocks(1, 1):
+        for _ in self._run.blocks(1, 1, evaluates=True):
             self._run.add(self._count())
         self._initial_count = int(self._run.totals()[0])
         self._length, self.index = length, -1

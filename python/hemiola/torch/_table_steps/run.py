@@ -78,10 +78,6 @@ class TableRun(Run):
     def steps_done(self) -> int:
         return self._training.progress.steps_before + max(self._training.progress.index, 0)
 
-    @property
-    def is_up_to_date(self) -> bool:
-        return True  # a new process reads the job's current values like any other
-
     def shard(self, *arguments: Any, **options: Any) -> Generator[Any, None, None]:
         """As hemiola.torch.Run.shard(), but not inside a loop over a loader."""
         if self._block is not None:
