@@ -104,6 +104,7 @@ nav:
           - python/knowledge-graph.md
           - python/word2vec.md
   - Concepts:
+      - Joining and resuming: concepts/joining-and-resuming.md
       - Bounded staleness: concepts/staleness.md
       - Hot and cold parameters: concepts/parameter-placement.md
       - Worker groups: concepts/worker-groups.md
