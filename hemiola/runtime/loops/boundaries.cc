@@ -196,6 +196,7 @@ bool Boundaries::is_break() const {
 
 void Boundaries::leave_loop(std::function<void()> on_settled) noexcept {
   break_ = {std::move(on_settled)};
+  last_boundary.clear();  // until it is settled, the break may be an exception of a Python program
   note_end_of_training();
   try {
     model_.set_replicas_aside();
