@@ -45,7 +45,7 @@ def test_in_one_process():
 
 def test_a_killed_leader_a_join_a_failed_device_and_a_resume_leave_the_bits_of_a_solo_run():
     [alone] = results_of("with_faults", "none")
-    job = Job(PROGRAM, "with_faults", "faults", nodes="gpu", options=["--out", "run"])
+    job = Job(PROGRAM, "with_faults", "faults", nodes="gpu", options=["--verbose", "--out", "run"])
     os.symlink(job._events, "events.jsonl")
     job.wait_until(Path("ready_to_stop").exists)
     assert job.events("nodes_changed")[-1]["nodes_lost"] == 2

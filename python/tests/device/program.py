@@ -14,6 +14,7 @@ from pathlib import Path
 import hemiola.torch
 import stand_in
 import torch
+from jobs import wait_for_join_requests
 from torch import nn
 from torch_program import hash_of, is_first_at, wait_for
 
@@ -74,7 +75,7 @@ def cause_faults(run, step):
     if step == 1 and run.is_leader and is_first_at("leader_killed"):
         os.kill(os.getpid(), signal.SIGKILL)
     if step == 4:
-        wait_for("nodes_changed", lambda event: event["nodes_joined"] >= 1)
+        wait_for_join_requests(1)
     if step == 10:
         wait_for("checkpoint_saved")
         Path("ready_to_stop").touch()

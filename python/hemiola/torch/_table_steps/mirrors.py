@@ -24,7 +24,7 @@ class Mirrors:
         def mirrored_call(method: str, *arguments: Any) -> Any:
             if method.startswith(_CALLS_WITHIN_A_STEP):
                 return call(method, *arguments)
-            self._merge()
+            self.merge()
             if method == "once":
                 arguments = (functools.partial(self._call_back, *arguments),)
             result = call(method, *arguments)
@@ -35,12 +35,12 @@ class Mirrors:
         return mirrored_call
 
     def _call_back(self, function: Callable[[], Any]) -> Any:
-        self._merge()
+        self.merge()
         result = function()
-        self._merge()
+        self.merge()
         return result
 
-    def _merge(self) -> None:
+    def merge(self) -> None:
         """Gives each side the changes of the other."""
         mirrors = self._replica.mirrors
         averaged = [mirror.clone() for mirror in mirrors] if self._engine_has_changed() else []

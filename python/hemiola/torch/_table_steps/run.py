@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Generator, Sequence
+from contextlib import closing
 from typing import Any
 
 import torch
@@ -58,8 +59,9 @@ class TableRun(Run):
             self._engine.close(error)
             raise
         dense.move_tensors_in()
-        if dense.mirrors:
-            call = Mirrors(dense).around(self._engine.call)
+        self._mirrors = Mirrors(dense) if dense.mirrors else None
+        if self._mirrors:
+            call = self._mirrors.around(self._engine.call)
             self._engine.call = call  # type: ignore[method-assign]
         connect(model, tables)
 
@@ -84,6 +86,16 @@ class TableRun(Run):
             raise Error("a model with embeddings cannot be evaluated with shard() inside a loop "
                         "over a loader, where each node takes its own steps; do it after the pass")
         return super().shard(*arguments, **options)
+
+    def _epochs(self, count: int | None) -> Generator[int, None, None]:
+        with closing(super()._epochs(count)) as epochs:
+            for epoch in epochs:
+                try:
+                    yield epoch
+                except GeneratorExit:  # the engine copies the replica at a `break`
+                    if self._mirrors:
+                        self._mirrors.merge()
+                    raise
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         return TableLoader(self._training, dataset, options)
