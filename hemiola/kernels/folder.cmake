@@ -16,6 +16,8 @@ function(hemiola_simd name)
     set_target_properties(${compiled} PROPERTIES UNITY_BUILD OFF)
     target_compile_definitions(${compiled} PRIVATE HEMIOLA_SIMD=${set})
     target_compile_options(${compiled} PRIVATE -O3 -ffp-contract=fast -fno-math-errno ${${set}})
+    # A short loop is much slower if the linker happens to place it across two cache lines.
+    target_compile_options(${compiled} PRIVATE -falign-loops=32)
     if(HEMIOLA_SANITIZE STREQUAL "thread")
       target_compile_options(${compiled} PRIVATE -fno-sanitize=thread)
     endif()
