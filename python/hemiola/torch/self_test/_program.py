@@ -62,7 +62,8 @@ def _hemiola_steps(plan: Plan, model: nn.Module, optimizer: torch.optim.Optimize
         for step in run.loader(data.flatten(0, 2), data.shape[1] * _EXAMPLES, _EXAMPLES):
             for words in step:
                 model(words).backward()
-            if plan.kills and step.number == 1 and run.is_leader and not Path("killed").exists():
+            is_due = plan.kills and step.number == len(data) // 2
+            if is_due and run.is_leader and not Path("killed").exists():
                 Path("killed").touch()
                 os.kill(os.getpid(), signal.SIGKILL)
             yield
