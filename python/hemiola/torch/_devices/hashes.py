@@ -14,8 +14,7 @@ from ..._core import hash_bytes
 from .transfers import download, upload
 
 _ROW = 1 << 14  # words
-# Rows in one operation: few enough for a CPU's cache, or enough to occupy an accelerator.
-_ROWS_ON_CPU, _ROWS_ON_DEVICE = 4, 256
+_ROWS_AT_ONCE = 256  # bounds the temporary memory on a device
 
 
 @functools.cache
@@ -24,19 +23,22 @@ def _keys(device: torch.device) -> torch.Tensor:
     return upload(torch.from_numpy(keys), device)
 
 
+def _times_keys(rows: torch.Tensor) -> torch.Tensor:
+    keys = _keys(rows.device)[:rows.shape[1]]
+    if rows.is_cpu:  # NumPy is faster, because it needs no temporary matrix
+        return torch.from_numpy(np.einsum("ij,j->i", rows.numpy(), keys.numpy()))
+    return rows.long().mul_(keys).sum(1)
+
+
 def _row_products(tensor: torch.Tensor) -> torch.Tensor:
     flat = tensor.detach().to_dense().contiguous()
     data = flat.as_strided([flat.numel()], [1]).view(torch.uint8)
     if len(data) % 4 or data.storage_offset() % 4:
         data = torch.cat([data, data.new_zeros(-len(data) % 4)])
-    words, keys = data.view(torch.int32), _keys(tensor.device)
-    rows, rest = divmod(len(words), _ROW)
-    products = (words[rows * _ROW:] * keys[:rest]).sum(0, keepdim=True)
-    if not rows:
-        return products
-    blocks = words[:rows * _ROW].view(rows, _ROW).split(
-        _ROWS_ON_CPU if tensor.is_cpu else _ROWS_ON_DEVICE)
-    return torch.cat([*(block.long().mul_(keys).sum(1) for block in blocks), products])
+    words = data.view(torch.int32)
+    end = len(words) // _ROW * _ROW
+    blocks = words[:end].view(-1, _ROW).split(_ROWS_AT_ONCE) if end else ()
+    return torch.cat([_times_keys(rows) for rows in (*blocks, words[None, end:])])
 
 
 def hash_each(tensors: Mapping[str, torch.Tensor]) -> dict[str, int]:
