@@ -85,7 +85,9 @@ void Streams::acknowledge(NodeId to, bool now, Outbox& out) {
 
 void Streams::resend_unacked(NodeId node, Outbox& out) {
   for (const Sent& sent : peers_[node.value].unacked) {
-    out.sends.push_back({node, sent.kind, sent.body, sent.envelope_head});
+    // The original may have arrived, so the answer may come while the duplicate is being sent.
+    Bytes body = borrows_body(sent.kind) ? Bytes::copy_of(sent.body.span()) : sent.body;
+    out.sends.push_back({node, sent.kind, std::move(body), sent.envelope_head});
   }
   // Our last acknowledgement may have been lost too, so this forces a new one.
   peers_[node.value].last_ack_sent = peers_[node.value].received - 1;

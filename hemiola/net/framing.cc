@@ -15,6 +15,8 @@ constexpr uint16_t kMagic = 0x4d48;
 constexpr size_t kHeaderCheckOffset = 10;
 // With less room than this at the end of a block, start a new one.
 constexpr size_t kMinRead = 16 << 10;
+// A large frame is mostly followed by another, of which all that is read ahead has to be copied.
+constexpr size_t kReadAhead = 1 << 10;
 
 template <class T>
 void put(std::byte* at, T value) {
@@ -45,7 +47,8 @@ uint16_t header_check(std::span<const std::byte, kFrameHeaderBytes> header) {
 std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
                                                        Generation generation,
                                                        std::span<const std::byte> body,
-                                                       StreamHead stream, MessageTrace trace) {
+                                                       StreamHead stream, MessageTrace trace,
+                                                       BodyCheck check) {
   std::array<std::byte, kFrameHeaderBytes> header{};
   std::byte* at = header.data();
   put(at, kMagic);
@@ -54,7 +57,7 @@ std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
   put(at + 8, static_cast<uint16_t>(kind));
   put(at + 12, from.value);
   put(at + 16, generation.value);
-  put(at + 20, checksum(body));
+  if (check == BodyCheck::checksum) put(at + 20, checksum(body));
   put(at + 24, stream);
   put(at + 32, trace);
   put(at + kHeaderCheckOffset, header_check(header));
@@ -84,11 +87,12 @@ std::array<std::span<std::byte>, 2> FrameParser::space() {
     end_ = waiting;
   }
   const std::span<std::byte> rest(block_.get() + end_, kBlockBytes - end_);
-  if (!direct_) return {rest, std::span<std::byte>()};
-  return {direct_->span().subspan(direct_filled_), rest};
+  if (!direct_) return {follows_direct_ ? rest.first(kReadAhead) : rest, std::span<std::byte>()};
+  return {direct_->span().subspan(direct_filled_), rest.first(kReadAhead)};
 }
 
 void FrameParser::filled(size_t bytes) {
+  follows_direct_ = direct_.has_value();
   if (direct_) {
     const size_t direct_bytes = std::min(bytes, direct_->size() - direct_filled_);
     direct_filled_ += direct_bytes;
@@ -130,7 +134,7 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
 }
 
 std::optional<Envelope> FrameParser::finish(const FrameHeader& header, Bytes body) {
-  if (checksum(body.span()) != header.checksum) {
+  if (check_ == BodyCheck::checksum && checksum(body.span()) != header.checksum) {
     fail("a frame arrived damaged (its checksum is wrong)");
     return std::nullopt;
   }

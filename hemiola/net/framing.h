@@ -31,11 +31,12 @@ struct FrameHeader {
   MessageTrace trace;
 };
 
-std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
-                                                       Generation generation,
-                                                       std::span<const std::byte> body,
-                                                       StreamHead stream = {},
-                                                       MessageTrace trace = {});
+// Under TLS, which detects damage itself, the checksum of the body is 0.
+enum class BodyCheck : uint8_t { checksum, none };
+
+std::array<std::byte, kFrameHeaderBytes> encode_header(
+    Kind kind, NodeId from, Generation generation, std::span<const std::byte> body,
+    StreamHead stream = {}, MessageTrace trace = {}, BodyCheck check = BodyCheck::checksum);
 
 // Splits a peer's byte stream into messages without copying the bodies. A body above kDirectBytes
 // that has not arrived whole is received into its own buffer. Any other is a slice of a shared
@@ -45,8 +46,9 @@ class FrameParser {
   static constexpr size_t kBlockBytes = 64 << 10;
   static constexpr size_t kDirectBytes = 16 << 10;
 
-  FrameParser(NodeId peer, NodeId self, size_t max_frame_bytes)
-      : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes) {}
+  FrameParser(NodeId peer, NodeId self, size_t max_frame_bytes,
+              BodyCheck check = BodyCheck::checksum)
+      : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes), check_(check) {}
 
   // Returns two buffers to be filled in order; the second may be empty.
   // REQUIRES: error().empty(), and next() has returned nullopt since the last filled().
@@ -71,6 +73,7 @@ class FrameParser {
   NodeId peer_;
   NodeId self_;
   size_t max_frame_bytes_;
+  BodyCheck check_;
   std::string error_;
 
   // block_[begin_, end_) has arrived and waits to be parsed. Bytes before begin_ belong to slices,
@@ -83,6 +86,7 @@ class FrameParser {
   std::optional<MutableBytes> direct_;
   size_t direct_filled_ = 0;
   FrameHeader direct_header_;
+  bool follows_direct_ = false;  // the last bytes went into such a body
 };
 
 }  // namespace hemiola::net

@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 
@@ -19,25 +20,35 @@ constexpr const char* kClosedByPeer = "it closed the connection";
 
 Link::Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes,
            std::unique_ptr<TlsSession> tls)
-    : fd_(fd), self_(self), parser_(peer, self, max_frame_bytes), tls_(std::move(tls)) {}
+    : fd_(fd),
+      self_(self),
+      check_(tls ? BodyCheck::none : BodyCheck::checksum),
+      parser_(peer, self, max_frame_bytes, check_),
+      tls_(std::move(tls)) {}
 
 void Link::add(Kind kind, Generation generation, const Bytes& body, StreamHead stream,
                MessageTrace trace) {
   if (!broken_.empty()) return;
   if (!is_bulk(kind)) {
-    return queue_.add(encode_header(kind, self_, generation, body.span(), stream, trace), body);
+    return queue_.add(encode_header(kind, self_, generation, body.span(), stream, trace, check_),
+                      body);
   }
   if (!std::exchange(limits_unsent_, true)) limit_unsent_bytes(fd_, kUnsentBytes);
   waiting_bulk_.push_back({kind, generation, body, stream, trace});
 }
 
-SendQueue* Link::next_queue() {
+void Link::return_borrowed_bodies() {
+  std::erase_if(waiting_bulk_, [](const auto& message) { return borrows_body(message.kind); });
+  started_bulk_.detach();
+}
+
+SendQueue* Link::next_queue(size_t batch_bytes) {
   if (!started_bulk_.empty()) return &started_bulk_;
   if (!queue_.empty()) return &queue_;
-  // Small frames are started together, so that they share a system call.
-  while (!waiting_bulk_.empty() && started_bulk_.bytes() < SendQueue::kChunkBytes) {
+  while (!waiting_bulk_.empty() && started_bulk_.bytes() < batch_bytes) {
     const auto& [kind, generation, body, stream, trace] = waiting_bulk_.front();
-    started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream, trace), body);
+    started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream, trace, check_),
+                      body);
     waiting_bulk_.pop_front();
   }
   return started_bulk_.empty() ? nullptr : &started_bulk_;
@@ -51,7 +62,7 @@ void Link::flush() {
 
 void Link::flush_plain() {
   std::array<iovec, kMaxIovecs> parts;
-  while (SendQueue* queue = next_queue()) {
+  while (SendQueue* queue = next_queue(SendQueue::kChunkBytes)) {
     msghdr message{};
     message.msg_iov = parts.data();
     message.msg_iovlen = queue->parts(parts);
@@ -91,18 +102,18 @@ void Link::flush_tls() {
     flush_records();
     if (!tls_->ready()) return;
   }
-  while (SendQueue* queue = next_queue()) {
-    iovec first;
-    queue->parts(std::span(&first, 1));
-    size_t taken = 0;
-    const auto* data = static_cast<const std::byte*>(first.iov_base);
-    if (tls_->write({data, first.iov_len}, taken) == TlsSession::Status::broken) {
-      return fail_in_tls();
+  // Several threads need a large batch, but nothing can overtake it. So batches grow only while the
+  // socket keeps up, that is, while encryption is the bottleneck.
+  std::array<iovec, kMaxIovecs> parts;
+  for (size_t total = 0, taken = 0; flush_records(); total += taken) {
+    SendQueue* queue =
+        next_queue(std::clamp(total / 2, SendQueue::kChunkBytes, TlsSession::kMaxBatchBytes));
+    if (!queue) return;
+    if (tls_->write({parts.data(), queue->parts(parts)}, taken) == TlsSession::Status::broken) {
+      return fail(tls_->error());
     }
     queue->sent(taken);
-    if (tls_->outgoing().size() >= SendQueue::kChunkBytes && !flush_records()) return;
   }
-  flush_records();
 }
 
 bool Link::receive(bool to_the_end, const std::function<void(Envelope&&)>& sink) {
@@ -149,11 +160,11 @@ bool Link::receive_plain(bool to_the_end, const std::function<void(Envelope&&)>&
 bool Link::receive_tls(const std::function<void(Envelope&&)>& sink) {
   for (size_t total = 0; broken_.empty();) {
     const auto room = tls_->incoming_space();
-    const ssize_t got = room.empty() ? 0 : ::recv(fd_, room.data(), room.size(), 0);
+    const ssize_t got = ::recv(fd_, room.data(), room.size(), 0);
     const bool would_block = got < 0 && errno == EAGAIN;
-    if (got == 0 && !room.empty()) return fail_by_peer(kClosedByPeer), false;
+    if (got == 0) return fail_by_peer(kClosedByPeer), false;
     if (got < 0 && !would_block && errno != EINTR) return fail_with_error(errno), false;
-    if (got > 0) tls_->received(static_cast<size_t>(got));
+    tls_->received(got > 0 ? static_cast<size_t>(got) : 0);
     if (!tls_->ready()) {
       flush();
       if (!tls_->ready()) {
@@ -166,9 +177,7 @@ bool Link::receive_tls(const std::function<void(Envelope&&)>& sink) {
       size_t decrypted = 0;
       status = tls_->read(space[0], decrypted);
       if (decrypted > 0) parse(decrypted, sink);
-      if (status == TlsSession::Status::broken) {
-        fail_in_tls();
-      }
+      if (status == TlsSession::Status::broken) fail(tls_->error());
       if (!broken_.empty()) return false;
       total += decrypted;
     }
@@ -186,10 +195,6 @@ void Link::fail_by_peer(std::string why) {
 void Link::fail_with_error(int error) {
   if (error == ECONNRESET || error == EPIPE) return fail_by_peer("the connection was reset");
   fail("the connection failed: " + errno_text(error));
-}
-
-void Link::fail_in_tls() {
-  tls_->error().empty() ? fail_by_peer(kClosedByPeer) : fail(tls_->error());
 }
 
 void Link::end_sending() { ::shutdown(fd_, SHUT_WR); }

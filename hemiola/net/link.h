@@ -42,6 +42,10 @@ class Link {
   void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {},
            MessageTrace trace = {});
 
+  // Call this when a generation ends. Messages with borrowed bodies (core/message.h) are dropped,
+  // or copied if their sending has begun.
+  void return_borrowed_bodies();
+
   // Sends as much as the socket takes.
   void flush();
   // True if bytes wait until the socket takes more: call flush() on EPOLLOUT.
@@ -71,8 +75,9 @@ class Link {
   // in flight do not count, so this does not limit the TCP window.
   static constexpr int kUnsentBytes = 256 << 10;
 
-  // The queue whose bytes must go to the socket next, or null if nothing waits.
-  SendQueue* next_queue();
+  // The queue whose bytes must go to the socket next, or null if nothing waits. If it is the turn
+  // of bulk frames, about `batch_bytes` of them are started together.
+  SendQueue* next_queue(size_t batch_bytes);
   bool receive_plain(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   bool receive_tls(const std::function<void(Envelope&&)>& sink);
   void parse(size_t bytes, const std::function<void(Envelope&&)>& sink);
@@ -81,10 +86,10 @@ class Link {
   bool flush_records();  // sends the TLS records that are already encrypted
   void fail_by_peer(std::string why);
   void fail_with_error(int error);
-  void fail_in_tls();
 
   int fd_;
   NodeId self_;
+  BodyCheck check_;
   FrameParser parser_;
   SendQueue queue_;                          // all messages but the bulk ones
   std::deque<WaitingMessage> waiting_bulk_;  // bulk messages that others may still overtake

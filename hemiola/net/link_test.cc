@@ -134,6 +134,23 @@ TEST(Link, A_heartbeat_overtakes_model_data_which_keep_their_order) {
   }
 }
 
+TEST(Link, A_borrowed_body_may_change_in_the_middle_of_its_frame_only_once_it_is_returned) {
+  constexpr size_t kSize = 8'000'000;
+  for (const bool returns : {true, false}) {
+    LinkPair pair(false);
+    const auto memory = std::make_shared<std::byte[]>(kSize);
+    for (int i = 0; i < 2; ++i)
+      pair.links[0]->add(Kind::partial_sum, Generation{1}, {memory, 0, kSize});
+    pair.links[0]->flush();
+    if (returns) pair.links[0]->return_borrowed_bodies();
+    memory[kSize - 1] = std::byte{1};
+    pair.links[0]->add(Kind::step_status, Generation{2}, {});
+    while (pair.received[1].size() < 2 && !pair.is_broken()) pair.exchange();
+    ASSERT_EQ(pair.is_broken(), !returns);
+    EXPECT_TRUE(!returns || pair.received[1][1].kind == Kind::step_status);
+  }
+}
+
 TEST(Link, A_close_is_reported_after_the_last_message_and_a_reset_does_not_crash) {
   LinkPair pair(false);
   pair.links[0]->add(kToyAnswer, Generation{1}, filled(100, 'x'));

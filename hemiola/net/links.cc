@@ -90,7 +90,9 @@ Links::Links(const LinksOptions& options, Listener listener, Poller& poller, Lin
       listener_(std::move(listener)),
       poller_(poller),
       sink_(sink),
-      tls_(options.identity.nodes > 1 ? std::optional<TlsContext>(options.tls) : std::nullopt),
+      tls_(options.identity.nodes > 1
+               ? std::optional<TlsContext>(std::in_place, options.tls, options.parallel_for)
+               : std::nullopt),
       peers_(options.identity.nodes) {
   if (listener_.fd() >= 0) poller_.add(listener_.fd(), kListener, EPOLLIN);
 }
@@ -345,6 +347,7 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
     const size_t backlog_bytes = is_bulk(kind) ? 0 : body.size() + kFrameHeaderBytes;
     peer.backlog_bytes += backlog_bytes;
     backlog_ += backlog_bytes;
+    if (borrows_body(kind)) body = Bytes::copy_of(body.span());
     peer.waiting.push_back({kind, generation, std::move(body), stream, trace});
     return;
   }
@@ -360,6 +363,12 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
   }
   if (connection.backlog_bytes >= SendQueue::kChunkBytes && !connection.link->blocked()) {
     flush(connection);
+  }
+}
+
+void Links::return_borrowed_bodies() {
+  for (auto& [token, connection] : connections_) {
+    if (connection->link) connection->link->return_borrowed_bodies();
   }
 }
 

@@ -27,6 +27,7 @@ namespace hemiola::net {
 struct LinksOptions {
   Identity identity;
   TlsSettings tls;
+  ParallelFor parallel_for = serial_for;
   size_t max_frame_bytes = size_t{256} << 20;  // the limit for the body of a message
   // The limit on what is queued for a peer that is being dialled. Further messages are dropped.
   size_t high_water_bytes = size_t{64} << 20;
@@ -70,6 +71,8 @@ class Links {
   // otherwise dropped. Throws Error if the body exceeds max_frame_bytes.
   void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {},
             MessageTrace trace = {});
+  // See Link::return_borrowed_bodies().
+  void return_borrowed_bodies();
 
   // Handles the epoll events of a socket.
   void ready(uint64_t token, uint32_t events, Instant now);

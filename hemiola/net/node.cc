@@ -20,6 +20,7 @@ LinksOptions links_options(const NodeOptions& from) {
   LinksOptions to;
   to.identity = {from.self, from.nodes, from.job, from.secret, from.wire_version};
   to.tls = from.tls;
+  to.parallel_for = from.parallel_for;
   to.max_frame_bytes = from.max_frame_bytes;
   to.high_water_bytes = from.high_water_bytes;
   to.max_strangers = from.max_strangers;
@@ -274,6 +275,7 @@ void Node::complete(Call& call) {
 
 void Node::on_notice(const Notice& notice) {
   if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
+    links_.return_borrowed_bodies();
     if (const auto rank = changed->membership.rank_of(options_.self)) {
       first_worker_ = changed->membership.members[*rank].first_worker;
       workers_ = changed->membership.members[*rank].workers;

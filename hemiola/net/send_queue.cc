@@ -68,4 +68,11 @@ void SendQueue::sent(size_t bytes) {
   }
 }
 
+void SendQueue::detach() {
+  for (Segment& segment : std::span(segments_).subspan(first_)) {
+    segment.hold = Bytes::copy_of(std::span(segment.data, segment.size));
+    segment.data = segment.hold.data();
+  }
+}
+
 }  // namespace hemiola::net

@@ -25,6 +25,8 @@ class SendQueue {
   size_t parts(std::span<iovec> into) const;
   // Removes the first `bytes` bytes, which were sent.
   void sent(size_t bytes);
+  // Copies the unsent bytes, so that the memory of the bodies may change.
+  void detach();
 
   size_t bytes() const { return bytes_; }
   bool empty() const { return bytes_ == 0; }
