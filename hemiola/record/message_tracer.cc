@@ -33,8 +33,12 @@ void MessageTracer::before_event(const Event& event, Instant now) {
   cause_.reset();
   if (const auto* posted = std::get_if<CallPosted>(&event)) {
     cause_ = Cause{self_, static_cast<uint16_t>(posted->call->worker.value), now};
+    if (posted->call->target == StateMachineId::steps) steps_cause_ = cause_;
   } else if (const auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, now);
+    if (machine_of(arrived->envelope.kind) == StateMachineId::steps) steps_cause_ = cause_;
+  } else if (const auto* fired = std::get_if<TimerFired>(&event)) {
+    if (fired->target == StateMachineId::steps) cause_ = steps_cause_;
   }
   if (cause_ && cause_->time < resumed_at_) cause_ = Cause{self_, Cause::kNone, resumed_at_};
 }

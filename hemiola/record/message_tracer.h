@@ -66,6 +66,8 @@ class MessageTracer final : public EventObserver {
   const SharedClock& clock_;
   const std::function<Instant()> now_;
   std::optional<Cause> cause_;  // of the event that is being handled
+  // Of the last call or message of exact steps, whose timers continue what that has begun.
+  std::optional<Cause> steps_cause_;
   std::optional<Instant> timer_due_;
   Instant last_event_ended_;
   Instant resumed_at_;  // the end of the last suspension

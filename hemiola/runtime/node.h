@@ -81,6 +81,7 @@ class Node {
     // lower it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};  // message sizes of synchronous training steps
+    steps::Host host = {};
   };
 
   // `setup` holds the job's settings and the stream for the node's output. It must outlive the

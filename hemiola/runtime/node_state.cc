@@ -28,7 +28,7 @@ Roster roster_of(const Membership& membership, uint32_t first_nodes) {
 
 NodeState::NodeState(const EngineConfig& config,
                      std::vector<const Declarations*> worker_declarations, NodeId self,
-                     size_t large_bytes, const steps::Tuning& tuning)
+                     size_t large_bytes, const steps::Tuning& tuning, const steps::Host& host)
     : config_(config),
       worker_declarations_(std::move(worker_declarations)),
       declared_(*worker_declarations_[0]),
@@ -37,7 +37,7 @@ NodeState::NodeState(const EngineConfig& config,
       sampling_(declared_.samplers(), *config.sync.sampling, config.seed) {
   if (auto options = declared_.exact_steps()) {
     options->tuning = tuning;
-    steps_ = std::make_unique<steps::NodeSteps>(std::move(*options));
+    steps_ = std::make_unique<steps::NodeSteps>(std::move(*options), host);
   }
   const Place place{self, config.cluster.nodes, config.cluster.workers};
   std::vector<BorrowedMemory> memory;

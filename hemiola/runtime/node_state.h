@@ -46,7 +46,8 @@ class NodeState {
   // addresses of their arrays. They and `config` must outlive this object. `tuning` has the message
   // sizes and similar constants for the summing of gradients.
   NodeState(const EngineConfig& config, std::vector<const Declarations*> worker_declarations,
-            NodeId self, size_t large_bytes, const steps::Tuning& tuning);
+            NodeId self, size_t large_bytes, const steps::Tuning& tuning,
+            const steps::Host& host = {});
 
   // Loads the tables from the checkpoint, for the first membership that the constructor has
   // assumed. Otherwise renew() would load them in the event loop, and the other nodes would

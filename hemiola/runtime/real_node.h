@@ -108,6 +108,7 @@ class RealNode {
   // Receives the signals and requests of install_signal_handlers().
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
+  ParallelFor parallel_for_;  // shared by the links and the all-reduce
   std::optional<Node> node_;
   std::unique_ptr<net::Node> driver_;
   // The state machines that implement the node's protocols. The driver owns them.

@@ -72,7 +72,7 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
   switch (kind) {
     case Kind::partial_sum:
     case Kind::summed_chunk:
-      return scaled(sizeof(uint32_t), miniature.dense_scale);
+      return scaled(0, miniature.dense_scale);
     case Kind::chunk_part:
     case Kind::chunk_mean:
       return scaled(sizeof(ChunkHead), miniature.dense_scale);

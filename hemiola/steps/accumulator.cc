@@ -4,43 +4,34 @@
 #include <cstring>
 #include <limits>
 
+#include "hemiola/core/memory/arena.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/steps/sum_kernels.h"
 
 namespace hemiola::steps {
 namespace {
 
-template <class T>
-T load_unaligned(const std::byte* values, size_t i) {
-  T value;
-  std::memcpy(&value, values + i * sizeof(T), sizeof(T));
-  return value;
-}
-
-template <class T>
-void add_unaligned(std::span<std::byte> total, const std::byte* __restrict other) {
-  std::byte* __restrict to = total.data();
-  for (size_t i = 0, count = total.size() / sizeof(T); i < count; ++i) {
-    const T sum = load_unaligned<T>(to, i) + load_unaligned<T>(other, i);
-    std::memcpy(to + i * sizeof(T), &sum, sizeof(T));
-  }
-}
-
-template <class T>
-void scale_into(std::span<float> result, const std::byte* __restrict sums, double factor) {
-  float* __restrict to = result.data();
-  for (size_t i = 0, count = result.size(); i < count; ++i) {
-    to[i] = static_cast<float>(static_cast<double>(load_unaligned<T>(sums, i)) * factor);
-  }
+std::vector<const std::byte*> addresses_in(std::span<const Bytes> terms, size_t offset) {
+  std::vector<const std::byte*> addresses;
+  addresses.reserve(terms.size());
+  for (const Bytes& term : terms) addresses.push_back(term.data() + offset);
+  return addresses;
 }
 
 }  // namespace
 
-Accumulator::Accumulator(const Options& options)
+Accumulator::Accumulator(const Options& options, SharedMemory* shared)
     : options_(options), starts_{0}, has_sum_(options.tensors.size()) {
   for (const SummedTensor& tensor : options.tensors) starts_.push_back(size() + tensor.size);
-  sums_ = Arena<std::byte>(size() * bytes_per_value());
-  result_ = Arena<float>(size());
+  const size_t bytes = result_offset({size(), 0});
+  if (shared) segment_ = shared->allocate(bytes);
+  if (segment_) {
+    release_segment_ = [shared] { shared->release(); };
+  } else {
+    const auto arena = std::make_shared<Arena<std::byte>>(bytes);
+    segment_ = {arena, arena->data()};
+    release_segment_ = [arena] { arena->release(0, arena->size()); };
+  }
 }
 
 template <class Visit>
@@ -65,7 +56,7 @@ std::vector<Exponent> Accumulator::add(std::span<const std::span<const float>> t
     // A micro-batch with a weight of zero is skipped, because its mean over no tokens is NaN and
     // would spoil the sum.
     if (values.empty() || factor == 0) continue;
-    std::byte* sum = sums_.data() + starts_[t] * bytes_per_value();
+    std::byte* sum = segment_.get() + starts_[t] * bytes_per_value();
     const bool first = !has_sum_[t];
     largest[t] = static_cast<Exponent>(
         is_fixed() ? kernels.add_fixed(reinterpret_cast<uint64_t*>(sum), values.data(),
@@ -79,10 +70,7 @@ std::vector<Exponent> Accumulator::add(std::span<const std::span<const float>> t
 
 void Accumulator::clear() { has_sum_.assign(has_sum_.size(), false); }
 
-void Accumulator::release_memory() {
-  sums_.release(0, sums_.size());
-  result_.release(0, result_.size());
-}
+void Accumulator::release_memory() { release_segment_(); }
 
 bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {
   bool any = false;
@@ -90,34 +78,39 @@ bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {
   return any;
 }
 
-void Accumulator::copy_sums(Chunk chunk, std::byte* to) const {
-  const size_t width = bytes_per_value();
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    std::byte* target = to + (part.first - chunk.first) * width;
-    if (has_sum_[tensor]) {
-      std::memcpy(target, sums_.data() + part.first * width, part.count * width);
-    } else {
-      std::memset(target, 0, part.count * width);
-    }
-  });
+void Accumulator::zero_missing_sums(const StepOutcome& outcome) {
+  for (size_t tensor = 0; tensor < has_sum_.size(); ++tensor) {
+    if (has_sum_[tensor] || !has_sum(outcome.largest[tensor])) continue;
+    const auto [first, count] = chunk_of(tensor);
+    std::memset(segment_.get() + first * bytes_per_value(), 0, count * bytes_per_value());
+  }
 }
 
-void Accumulator::combine(std::span<std::byte> total, const std::byte* other) const {
-  is_fixed() ? add_unaligned<uint64_t>(total, other) : add_unaligned<float>(total, other);
+Bytes Accumulator::sums_in(MappedSegment segment, Chunk chunk) const {
+  return {std::move(segment), chunk.first * bytes_per_value(), chunk.count * bytes_per_value()};
 }
 
-void Accumulator::finish(Chunk chunk, const std::byte* total, const StepOutcome& outcome,
+void Accumulator::combine(std::span<const Bytes> terms, std::byte* total) const {
+  const SumKernels& kernels = kernels_for<SumKernels>();
+  (is_fixed() ? kernels.combine_fixed : kernels.combine_float)(
+      total, {addresses_in(terms, 0).data(), terms.size()}, terms[0].size() / bytes_per_value());
+}
+
+void Accumulator::finish(Chunk chunk, std::span<const Bytes> terms, const StepOutcome& outcome,
                          std::span<const Range> ranges) {
+  const SumKernels& kernels = kernels_for<SumKernels>();
   for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
     if (!has_sum(outcome.largest[tensor])) return;
-    const std::byte* sums = total + (part.first - chunk.first) * bytes_per_value();
+    const auto addresses = addresses_in(terms, (part.first - chunk.first) * bytes_per_value());
+    const double unit = is_fixed() ? ranges[tensor].unit(outcome.micro_batches) : 1;
     const double divisor = options_.tensors[tensor].averaged ? outcome.totals.weight : 1;
-    if (is_fixed()) {
-      scale_into<int64_t>(result(part), sums, ranges[tensor].unit(outcome.micro_batches) / divisor);
-    } else {
-      scale_into<float>(result(part), sums, 1 / divisor);
-    }
+    (is_fixed() ? kernels.finish_fixed : kernels.finish_float)(
+        result(part).data(), {addresses.data(), addresses.size()}, part.count, unit / divisor);
   });
+}
+
+void Accumulator::copy_result(const MappedSegment& from, Chunk chunk) {
+  std::memcpy(result(chunk).data(), from.get() + result_offset(chunk), chunk.count * sizeof(float));
 }
 
 void Accumulator::mark_not_finite(const StepOutcome& outcome) {

@@ -28,10 +28,9 @@ std::vector<float> mean_of(const std::vector<std::vector<float>>& terms, Range r
   Accumulator accumulator(options);
   for (const std::span<const float> term : terms)
     accumulator.add({&term, 1}, 1, {&range, 1}, count);
-  std::vector<std::byte> sums(size * accumulator.bytes_per_value());
-  accumulator.copy_sums({0, size}, sums.data());
+  const Bytes sums = accumulator.sums_in(accumulator.segment(), {0, size});
   const StepOutcome outcome{count, {.weight = static_cast<double>(count)}, {1}};
-  accumulator.finish({0, size}, sums.data(), outcome, {&range, 1});
+  accumulator.finish({0, size}, {&sums, 1}, outcome, {&range, 1});
   return {accumulator.result(0).begin(), accumulator.result(0).end()};
 }
 
@@ -50,6 +49,35 @@ TEST(Accumulator, Every_instruction_set_truncates_to_the_same_integers) {
           static_cast<int64_t>(static_cast<double>(3 * values[i]) / range.unit(8));
       ASSERT_EQ(static_cast<int64_t>(sums[i]), 2 * expected) << i;
     }
+  }
+}
+
+TEST(Accumulator, Every_instruction_set_rounds_a_total_as_the_plain_conversion_does) {
+  Random random(3);
+  std::vector<int64_t> sums{0, -1, INT64_MIN, INT64_MAX,
+                            (int64_t{1} << 60) + (int64_t{1} << 36) + 1};
+  for (int i = 0; i < 10'000; ++i) sums.push_back(static_cast<int64_t>(random()) >> i % 64);
+  const std::byte* array = std::as_bytes(std::span(sums)).data();
+  for (Simd simd = Simd::baseline; simd <= simd_here(); simd = Simd{uint8_t(uint8_t(simd) + 1)}) {
+    for (const double factor : {1.0, 1e-9 / 3}) {
+      std::vector<float> result(sums.size());
+      kernels_for<SumKernels>(simd).finish_fixed(result.data(), {&array, 1}, sums.size(), factor);
+      for (size_t i = 0; i < sums.size(); ++i) {
+        ASSERT_EQ(result[i], static_cast<float>(static_cast<double>(sums[i]) * factor)) << sums[i];
+      }
+    }
+  }
+}
+
+TEST(Accumulator, Any_number_of_long_terms_is_combined) {
+  Random random(4);
+  const Options options{{{"tensor", 2001}}};
+  std::vector<uint64_t> term(2001), expected(term.size()), total(term.size());
+  for (std::vector<Bytes> terms; terms.size() < 6;) {
+    for (size_t i = 0; i < term.size(); ++i) expected[i] += term[i] = random();
+    terms.push_back(Bytes::copy_of(std::as_bytes(std::span(term))));
+    Accumulator(options).combine(terms, std::as_writable_bytes(std::span(total)).data());
+    ASSERT_EQ(total, expected) << terms.size();
   }
 }
 

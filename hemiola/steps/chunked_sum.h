@@ -1,66 +1,111 @@
 // The all-reduce of an exact step: a reduce-scatter and an all-gather in bounded memory.
 //
-// The nodes own the chunks round-robin. Every node sends its sum of a chunk to the owner
-// (Kind::partial_sum), which sends the total to all as floats (Kind::summed_chunk). In fixed point
-// a node thus sends and receives about 12 bytes per value. Both messages consist of the chunk's
-// number and its values, which a node omits if it has computed nothing.
+// Each chunk has a *delegate* on every machine (machines.h), one of which *owns* it. The chunks of
+// which a node is the delegate are its *slice*.
 //
-// A node sends chunk i only when it has the results of all chunks up to i - w, where w =
-// max(Tuning::window, nodes). A result needs the sums of all nodes, so nobody buffers more than w
-// chunks.
+//   1. A node tells its neighbours that they may read its sums (Kind::sums_ready).
+//   2. A delegate adds its machine's sums, and sends them to the owner (Kind::partial_sum, which is
+//      empty if the machine has computed nothing).
+//   3. The owner sends the total to all delegates as floats (Kind::summed_chunk).
+//   4. A node tells its neighbours when it has the result of its slice (Kind::slice_ready). They
+//      copy it, and say so (Kind::slice_copied).
+//
+// Nodes go through their slices in order, so messages hold nothing but values. A node is at most
+// max(Tuning::window, machines) chunks ahead of its first missing result, which bounds all buffers.
+//
+// A node has finished only when nobody reads its memory any more. A removed node that reads the
+// values of a later generation therefore never sees its step committed.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/steps/accumulator.h"
+#include "hemiola/steps/machines.h"
 
 namespace hemiola::steps {
 
 class ChunkedSum {
  public:
-  // `accumulator` receives the result, and must outlive this.
-  ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
+  static constexpr uint64_t kTimerTag = 1;
 
+  // `accumulator` receives the result. It and `host` must outlive this.
+  ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, const Host& host,
+             Accumulator& accumulator);
+
+  // Call this when the generation starts.
+  void start(Outbox& out) { machines_.start(out); }
   // `contributes` says whether this node's sums contain any micro-batch of this step.
-  void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Outbox& out);
-  // Other nodes may begin earlier, so on_partial_sum() may be called before begin().
-  void on_partial_sum(const Bytes& body, Outbox& out);
-  void on_summed_chunk(const Bytes& body, Outbox& out);
+  void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Instant now,
+             Outbox& out);
+  // Other nodes may begin earlier, so this may be called before begin().
+  void on_message(const Envelope& message, Instant now, Outbox& out);
+  // Does the arithmetic for all messages so far, so that there is enough for several threads, but
+  // for at most a window of chunks, so that heartbeats are not held up.
+  void on_timer(Instant now, Outbox& out);
 
   // Returns true once for each begin(), when the accumulator has the whole result.
   bool take_finished();
 
  private:
-  // The running total of a chunk that this node owns.
-  struct Total {
-    std::optional<MutableBytes> sums;  // unset as long as only empty messages have arrived
-    uint32_t nodes = 0;                // how many nodes' sums it contains
+  // The work on one chunk of the slice.
+  struct Addition {
+    uint32_t number = 0;
+    std::vector<Bytes> terms = {};
+    std::optional<MutableBytes> message = {};
   };
 
-  NodeId owner_of(uint32_t number) const { return NodeId{number % nodes_}; }
-  void send_within_window(Outbox& out);
-  void add_to_total(uint32_t number, std::span<const std::byte> sums, Outbox& out);
+  // The state of one step's all-reduce.
+  struct Progress {
+    std::optional<StepOutcome> outcome;  // set by begin()
+    std::vector<Range> ranges;
+    std::map<NodeId, bool> contributes;  // of this machine's nodes whose sums are ready
+
+    bool is_planned = false;
+    std::vector<Chunk> chunks;     // by number; omits those for which no node has a gradient
+    std::vector<bool> has_result;  // by number, within the slice
+    std::vector<uint32_t> slice;
+    size_t first_unbegun = 0, first_unfinished = 0;  // in the slice
+
+    std::map<NodeId, std::list<uint32_t>> awaited;  // results, by owner
+    std::map<NodeId, std::list<Bytes>> received;    // partial sums, by sender
+    std::deque<Addition> owned;                     // begun and not finished
+    size_t machines_in_first_owned = 0;
+
+    bool has_offered_slice = false;
+    std::deque<NodeId> slices_to_copy;
+    uint32_t next_to_copy = 0;  // a chunk's number, for the first of slices_to_copy
+    size_t slices_copied = 0, finished_readers = 0;
+  };
+
+  NodeId delegate_of(uint32_t number, size_t machine) const;
+  NodeId owner_of(uint32_t number) const { return delegate_of(number, number % machines_.count()); }
+  size_t window() const { return std::max<size_t>(tuning_.window, machines_.count()); }
+  void wake(Instant now, Outbox& out);
+  void plan();
+  std::vector<Bytes> sums_of_machine(Chunk chunk) const;
+  void begin_chunks(Outbox& out);
+  bool gather_first_owned();
+  // These two return whether there was anything to do.
+  bool finish_owned_chunks(Outbox& out);
+  bool copy_from_neighbour(Outbox& out);
+  void on_summed_chunk(NodeId owner, const Bytes& values);
   void mark_finished(uint32_t number);
+  void send_to_neighbours(Kind kind, const Bytes& body, Outbox& out) const;
 
   const NodeId self_;
-  const uint32_t nodes_;
-  const uint32_t window_;
+  const Tuning tuning_;
   const size_t chunk_values_;
+  const ParallelFor& parallel_for_;
   Accumulator& accumulator_;
-
-  bool is_running_ = false;
-  bool contributes_ = false;
-  StepOutcome outcome_;
-  std::vector<Range> ranges_;
-  std::vector<Chunk> chunks_;     // by number; omits those for which no node has a gradient
-  std::vector<bool> has_result_;  // by chunk
-  uint32_t first_unsent_ = 0;
-  uint32_t first_unfinished_ = 0;
-  std::map<uint32_t, Total> totals_;  // by the chunk's number
+  Machines machines_;
+  bool has_timer_ = false;
+  Progress step_;
 };
 
 }  // namespace hemiola::steps

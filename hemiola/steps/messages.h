@@ -1,6 +1,6 @@
-// The messages of exact and local steps, except those in chunked_sum.h and state_transfer.h. They
-// travel over reliable streams. A NodeId here is a rank. decode() throws Error for a malformed
-// body.
+// The messages of exact and local steps, except those in chunked_sum.h, machines.h and
+// state_transfer.h. They travel over reliable streams. A NodeId here is a rank. decode() throws
+// Error for a malformed body.
 #pragma once
 
 #include <cstdint>

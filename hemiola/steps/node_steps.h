@@ -20,7 +20,10 @@
 namespace hemiola::steps {
 
 struct NodeSteps {
-  explicit NodeSteps(Options its_options) : options(std::move(its_options)), accumulator(options) {
+  NodeSteps(Options its_options, Host its_host)
+      : options(std::move(its_options)),
+        host(std::move(its_host)),
+        accumulator(options, host.memory.get()) {
     open.ranges.resize(options.tensors.size());
   }
   NodeSteps(const NodeSteps&) = delete;
@@ -28,6 +31,7 @@ struct NodeSteps {
   const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what);
 
   const Options options;
+  const Host host;
   Accumulator accumulator;
 
   // The program has an up-to-date copy of the model, or will get it from `snapshot`.

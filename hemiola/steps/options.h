@@ -1,10 +1,12 @@
-// The options of exact and local steps. They are equal on all nodes.
+// The options of exact and local steps. Except for the Host, they are equal on all nodes.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
+#include "hemiola/core/memory/shared_memory.h"
+#include "hemiola/core/parallel_for.h"
 #include "hemiola/core/types.h"
 #include "hemiola/exact_steps.h"
 
@@ -27,6 +29,12 @@ enum class Sabotage : uint8_t {
   overlaps_downloads,    // a new download does not wait for that of an earlier generation
   hides_hung_device,     // a node that waits for its device does not count as holding up the job
   never_downloads,       // a node keeps its sum on the device although it is not alone
+  // In the all-reduce:
+  keeps_stale_sums,         // a tensor that a node has not used keeps the sum of an earlier step
+  ignores_late_neighbours,  // a delegate does not wait until its neighbours' sums are ready
+  offers_slice_early,       // neighbours copy a slice that is not complete
+  finishes_before_readers,  // a node does not wait until its slice has been copied
+  hides_failed_mapping,     // a node that cannot read a neighbour's memory stays in its machine
 };
 
 // Tests change these values, so that a small job behaves like a large one.
@@ -46,6 +54,12 @@ struct Options {
   std::vector<SummedTensor> tensors;
   SumPrecision precision = SumPrecision::fixed64;
   Tuning tuning = {};
+};
+
+// What the driver provides for the all-reduce.
+struct Host {
+  ParallelFor parallel_for = serial_for;
+  std::shared_ptr<SharedMemory> memory = nullptr;  // on all nodes or on none
 };
 
 }  // namespace hemiola::steps

@@ -11,7 +11,8 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
       is_alone_(members.size() == 1),
       download_(steps),
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
-      sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.accumulator) {
+      sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.host,
+           steps.accumulator) {
   steps.is_receiving_state = false;
   if (self == kLeader) coordinator_.emplace(steps.options, members, std::move(cluster));
 }
@@ -26,12 +27,17 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
     call_ = static_cast<StepCall*>(posted->call);
   } else if (const auto* fired = std::get_if<TimerFired>(&event)) {
     if (fired->tag == SumDownload::kTimerTag) {
-      if (download_.on_timer(now, out)) begin_all_reduce(out);
+      if (download_.on_timer(now, out)) begin_all_reduce(now, out);
+    } else if (fired->tag == ChunkedSum::kTimerTag) {
+      sum_.on_timer(now, out);
     } else if (coordinator_) {
       coordinator_->on_timer(now, out);
     }
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
-    if (std::holds_alternative<JobStarted>(*notice)) send_status(out);
+    if (std::holds_alternative<JobStarted>(*notice)) {
+      sum_.start(out);
+      send_status(out);
+    }
     if (std::holds_alternative<JobOver>(*notice)) call_ = nullptr;
   }
 
@@ -77,10 +83,14 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       return on_plan(decode<LocalStepPlan>(message.body));
     case Kind::begin_sum:
       return on_begin_sum(decode<StepOutcome>(message.body), now, out);
+    case Kind::memory_address:
+    case Kind::memory_addresses:
+    case Kind::sums_ready:
     case Kind::partial_sum:
-      return sum_.on_partial_sum(message.body, out);
     case Kind::summed_chunk:
-      return sum_.on_summed_chunk(message.body, out);
+    case Kind::slice_ready:
+    case Kind::slice_copied:
+      return sum_.on_message(message, now, out);
     case Kind::send_state:
       state_request_ = decode<SendState>(message.body);
       return require_well_formed(!state_request_->to.empty());
@@ -117,7 +127,7 @@ void StepStateMachine::on_begin_sum(StepOutcome outcome, Instant now, Outbox& ou
   assignment_.reset();
   outcome_of_sum_ = std::move(outcome);
   if (steps_.added.empty() || !steps_.device) {
-    begin_all_reduce(out);
+    begin_all_reduce(now, out);
   } else if (is_alone_ || steps_.options.tuning.sabotage == Sabotage::never_downloads) {
     outcome_of_sum_.totals.is_on_device = true;
     report_result(out);
@@ -131,8 +141,8 @@ void StepStateMachine::report_result(Outbox& out) {
   out.send(kLeader, Kind::has_result, {});
 }
 
-void StepStateMachine::begin_all_reduce(Outbox& out) {
-  sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), out);
+void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
+  sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), now, out);
 }
 
 void StepStateMachine::on_assignment(Assignment assignment) {

@@ -48,7 +48,7 @@ class StepStateMachine : public StateMachine {
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
   void on_begin_sum(StepOutcome outcome, Instant now, Outbox& out);
-  void begin_all_reduce(Outbox& out);
+  void begin_all_reduce(Instant now, Outbox& out);
   void report_result(Outbox& out);
   void on_assignment(Assignment assignment);
   void on_lease_revoked(Outbox& out);

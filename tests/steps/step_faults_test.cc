@@ -11,6 +11,7 @@
 #include <list>
 #include <set>
 
+#include "hemiola/core/memory/shared_memory_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/simulated_node.h"
 #include "hemiola/sim/world.h"
@@ -55,6 +56,12 @@ class FaultyJob {
   }
   FaultyJob& with_hung_device() {
     hung_instance_ = 1 + seed_ % nodes_;
+    return *this;
+  }
+
+  // In four jobs of five, the processes are spread over one to four machines.
+  FaultyJob& with_machines() {
+    machines_ = seed_ % 5;
     return *this;
   }
 
@@ -187,6 +194,12 @@ class FaultyJob {
     return faults;
   }
 
+  std::shared_ptr<SharedMemory> draw_shared_memory() {
+    if (machines_ == 0) return nullptr;
+    return std::make_shared<SimulatedMemory>(segments_, 1 + random_.below(machines_),
+                                             [this] { return random_.chance(0.03); });
+  }
+
   Training training_of(const Process& process) const {
     Training training = training_;
     const uint64_t seed = mix(seed_, process.instance);
@@ -210,7 +223,8 @@ class FaultyJob {
                                      .state_chunk_bytes = 48,
                                      .window = 2,
                                      .time_between_assignments = time_between_assignments_,
-                                     .sabotage = sabotage_}}});
+                                     .sabotage = sabotage_},
+                           .host = {.memory = draw_shared_memory()}}});
     return {process.node->take_core(), [&process](WorkerPort& port) { process.node->serve(port); }};
   }
 
@@ -269,6 +283,8 @@ class FaultyJob {
   Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
   double device_share_ = 0;
   uint64_t hung_instance_ = 0;
+  uint64_t machines_ = 0;
+  SimulatedMemory::Segments segments_;
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
   bool has_lost_swapped_weights_ = false;
@@ -283,8 +299,10 @@ TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) 
   int failures = 0;
   for (const uint64_t seed : all_seeds) {
     const std::string replay_hint = replay(seed);
-    const std::string wrong =
-        FaultyJob(seed, Sabotage::none, all_seeds.size() == 1).with_devices().run(expected, tally);
+    const std::string wrong = FaultyJob(seed, Sabotage::none, all_seeds.size() == 1)
+                                  .with_devices()
+                                  .with_machines()
+                                  .run(expected, tally);
     EXPECT_EQ(wrong, "") << replay_hint;
     if (!wrong.empty() && ++failures == 10) return;
   }
@@ -350,6 +368,21 @@ TEST(StepFaults, Each_defect_in_fetching_sums_from_devices_is_caught) {
   }
 }
 
+// Sabotage::finishes_before_readers needs a rare coincidence here, so chunked_sum_test.cc catches
+// it.
+TEST(StepFaults, Each_defect_in_sharing_memory_is_caught) {
+  const Observations expected = train_alone({});
+  for (const Sabotage sabotage : {Sabotage::keeps_stale_sums, Sabotage::ignores_late_neighbours,
+                                  Sabotage::offers_slice_early, Sabotage::hides_failed_mapping}) {
+    Tally tally;
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 50 && !is_caught; ++seed) {
+      is_caught = !FaultyJob(seed, sabotage, false).with_machines().run(expected, tally).empty();
+    }
+    EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
+  }
+}
+
 TEST(StepFaults, A_device_that_hangs_costs_only_its_node) {
   const Observations expected = train_alone({});
   Tally tally, of_control;
@@ -373,7 +406,8 @@ TEST(StepFaults, Leased_micro_batches_count_once_whatever_fails) {
   for (const uint64_t seed : all_seeds) {
     const std::string replay_hint = replay(seed);
     FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, kManyMicroBatches);
-    ASSERT_EQ(job.with_leases().with_devices().run(expected, tally), "") << replay_hint;
+    ASSERT_EQ(job.with_leases().with_devices().with_machines().run(expected, tally), "")
+        << replay_hint;
   }
   EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
 }

@@ -1,0 +1,129 @@
+// Delivers the messages and timers of the all-reduce in random orders. A node computes its sums
+// only just before it begins, and overwrites its memory as soon as it has finished.
+#include "hemiola/steps/chunked_sum.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "hemiola/core/memory/shared_memory_for_test.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola::steps {
+namespace {
+
+class RandomAllReduce {
+ public:
+  RandomAllReduce(uint64_t seed, Sabotage sabotage) : random_(seed) {
+    options_ = {.tensors = {{"a", 1 + random_.below(300), false}, {"b", 70, false}},
+                .precision = seed % 2 ? SumPrecision::fixed64 : SumPrecision::float32,
+                .tuning = {.chunk_values = 1 + random_.below(80),
+                           .window = static_cast<uint32_t>(1 + random_.below(4)),
+                           .sabotage = sabotage}};
+    const auto count = static_cast<uint32_t>(1 + random_.below(7));
+    const uint64_t machines = 1 + random_.below(4);
+    for (NodeId id{0}; id.value < count; ++id.value) {
+      const Host host{
+          .memory = std::make_shared<SimulatedMemory>(segments_, 1 + random_.below(machines),
+                                                      [this] { return random_.chance(0.05); })};
+      nodes_.emplace_back(id, count, options_, host);
+      post(id, id, [](Node& node, Outbox& out) { node.sum.start(out); });
+    }
+  }
+
+  bool is_correct() try { return step_is_correct() && step_is_correct(); } catch (const Error&) {
+    return false;
+  }
+
+ private:
+  struct Node {
+    Node(NodeId id, uint32_t count, const Options& options, Host its_host)
+        : host(std::move(its_host)),
+          accumulator(options, host.memory.get()),
+          sum(id, count, options.tuning, host, accumulator) {}
+    Host host;
+    Accumulator accumulator;
+    ChunkedSum sum;
+    std::vector<float> result;
+  };
+  using Action = std::function<void(Node&, Outbox&)>;
+
+  void post(NodeId from, NodeId to, Action action) {
+    links_[{from, to}].push_back(std::move(action));
+  }
+
+  bool step_is_correct() {
+    std::vector<float> expected(nodes_[0].accumulator.size());
+    for (NodeId id{0}; id.value < nodes_.size(); ++id.value) {
+      // A node has gradients for no tensor, for the first, or for both.
+      const uint64_t used = id.value == 0 ? 2 : random_.below(3);
+      std::vector<std::vector<float>> tensors(2);
+      for (size_t t = 0, at = 0; t < used; ++t) {
+        tensors[t].resize(options_.tensors[t].size);
+        for (float& value : tensors[t]) {
+          value = static_cast<float>(random_.below(200)) - 100;
+          expected[at++] += value;
+        }
+      }
+      post(id, id, [=](Node& node, Outbox& out) {
+        const std::vector<Range> ranges(2);
+        node.accumulator.clear();
+        node.accumulator.add(std::vector<std::span<const float>>{tensors[0], tensors[1]}, 1, ranges,
+                             8);
+        node.sum.begin({.micro_batches = 8, .largest = {1, 1}}, ranges, used > 0, {}, out);
+      });
+    }
+    while (!links_.empty()) deliver_one();
+    return std::ranges::all_of(
+        nodes_, [&](Node& node) { return std::exchange(node.result, {}) == expected; });
+  }
+
+  void deliver_one() {
+    const auto link =
+        std::next(links_.begin(), static_cast<ptrdiff_t>(random_.below(links_.size())));
+    const NodeId id = link->first.second;
+    Node& node = nodes_[id.value];
+    Outbox effects;
+    link->second.front()(node, effects);
+    link->second.pop_front();
+    if (link->second.empty()) links_.erase(link);
+    for (const Outbox::Send& send : effects.sends) {
+      const Envelope message{id, send.to, {}, send.kind, send.body};
+      post(id, send.to, [message](Node& to, Outbox& out) { to.sum.on_message(message, {}, out); });
+    }
+    if (!effects.wakes.empty())
+      post(id, id, [](Node& to, Outbox& out) { to.sum.on_timer({}, out); });
+    if (!node.sum.take_finished()) return;
+    const auto result = node.accumulator.result(Chunk{0, node.accumulator.size()});
+    node.result.assign(result.begin(), result.end());
+    std::ranges::fill(result, 0.5F);
+    std::ranges::fill(node.accumulator.sums(), std::byte{0x44});
+  }
+
+  Random random_;
+  Options options_;
+  SimulatedMemory::Segments segments_;
+  std::deque<Node> nodes_;
+  std::map<std::pair<NodeId, NodeId>, std::deque<Action>> links_;
+};
+
+TEST(ChunkedSum, All_nodes_get_the_total_however_they_are_spread_over_machines) {
+  for (uint64_t seed = 1; seed <= 1000; ++seed) {
+    ASSERT_TRUE(RandomAllReduce(seed, Sabotage::none).is_correct()) << seed;
+  }
+}
+
+TEST(ChunkedSum, Each_deliberate_defect_is_caught) {
+  for (const Sabotage sabotage :
+       {Sabotage::keeps_stale_sums, Sabotage::ignores_late_neighbours, Sabotage::offers_slice_early,
+        Sabotage::finishes_before_readers, Sabotage::hides_failed_mapping}) {
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 100 && !is_caught; ++seed) {
+      is_caught = !RandomAllReduce(seed, sabotage).is_correct();
+    }
+    EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::steps
