@@ -14,6 +14,13 @@ and one thread for each worker. The cases are:
     kill      the time and the examples that the failure of one of three workers costs
     memory    the peak memory for 124 M parameters on two nodes, one of which fails and rejoins
 
+These cases train at real size, with 8 micro-batches of 256 tokens in a step:
+
+    25m, 124m    that many parameters on two equal workers, against DDP
+    lora         the same for adapters of 1.5 M parameters on the frozen model of 124 M
+    25m_sockets  as 25m, but Hemiola's nodes share no memory
+    25m_alone    one worker, against the plain loop
+
 It needs a Python that has Hemiola and PyTorch, and two idle cores. The first three cases and `kill`
 set CPU quotas, which requires root. torchft is installed into build/bench-torchft when it is first
 needed. The output also goes to bench-results/pytorch.txt. The exit code is 1 if a case has failed
@@ -32,7 +39,11 @@ from jobs import ROOT
 from report import Report
 
 OTHER_CASES = {"equal": costs.equal, "alone": costs.alone, "kill": costs.kill,
-               "memory": costs.memory}
+               "memory": costs.memory,
+               **{model: functools.partial(costs.real_size, model)
+                  for model in ("25m", "124m", "lora")},
+               "25m_sockets": functools.partial(costs.real_size, "25m", shares_machine=False),
+               "25m_alone": costs.real_size_alone}
 CASES = [*speeds.CASES, *OTHER_CASES]
 
 

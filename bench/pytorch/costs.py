@@ -11,11 +11,14 @@ from quotas import Quotas
 from report import Report
 
 
-def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quick: bool) -> float:
+def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quick: bool,
+                model: str = "small", micro_batches: int = MICRO_BATCHES,
+                shares_machine: bool = True) -> float:
     """The median of Hemiola's time over its reference's time (systems.interleave)."""
     pairs = 3 if quick else pairs
-    with Job("interleaved", workers, model="tiny" if quick else "small", block_steps=block_steps,
-             split=best_split([1] * workers)) as job:
+    with Job("interleaved", workers, model="tiny" if quick else model, block_steps=block_steps,
+             micro_batches=micro_batches, split=[micro_batches // workers] * workers,
+             shares_machine=shares_machine) as job:
         def measured() -> list[dict]:
             return [event for event in job.events("pair") if event["rank"] == 0]
         job.wait_until(lambda: len(measured()) >= pairs)
@@ -38,6 +41,21 @@ def alone(report: Report, quick: bool) -> None:
     report.log("\nOne worker against the plain loop")
     ratio = _time_ratio(report, workers=1, block_steps=1, pairs=10, quick=quick)
     report.result("alone_time_to_plain", ratio, "x", "<=1.03")
+
+
+def real_size(model: str, report: Report, quick: bool, shares_machine: bool = True) -> None:
+    name = model if shares_machine else f"{model}_sockets"
+    report.log(f"\nTwo equal workers against DDP: {name}")
+    ratio = _time_ratio(report, workers=2, block_steps=1, pairs=8 if model == "25m" else 3,
+                        quick=quick, model=model, micro_batches=8, shares_machine=shares_machine)
+    report.result(f"{name}_hemiola_to_ddp", 1 / ratio, "x", ">=0.95" if model == "25m" else "-")
+
+
+def real_size_alone(report: Report, quick: bool) -> None:
+    report.log("\nOne worker against the plain loop: 25m")
+    ratio = _time_ratio(report, workers=1, block_steps=1, pairs=6, quick=quick, model="25m",
+                        micro_batches=8)
+    report.result("25m_alone_time_to_plain", ratio, "x", "<=1.05")
 
 
 def kill(report: Report, quick: bool) -> None:
@@ -86,7 +104,7 @@ def memory(report: Report, quick: bool) -> None:
     report.log(f"\nMemory for {parameters / 1e6:.1f} M parameters\n"
                f"  plain PyTorch: {plain / 1e6:.0f} MB")
 
-    with Job("hemiola", 2, rejoins=True, **options) as job:
+    with Job("hemiola", 2, rejoins=True, shares_machine=False, **options) as job:
         pids = job.wait_for_workers()
         job.wait_for_steps(1)
         os.kill(pids[1], signal.SIGKILL)

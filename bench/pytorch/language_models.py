@@ -5,7 +5,7 @@ from training import SHAPES, Shape, Transformer
 
 # The keys are millions of parameters. The largest has the shape of GPT-2.
 SIZES = {3: Shape(2500, 256, 3, positions=64, tokens=8, micro_batch_size=1),
-         25: Shape(11800, 512, 6, positions=64, tokens=8, micro_batch_size=1),
+         25: SHAPES["25m"]._replace(micro_batch_size=1),
          124: SHAPES["large"]}
 _WORDS_IN_USE = 16
 

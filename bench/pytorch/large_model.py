@@ -28,7 +28,7 @@ from jobs import ROOT, Event
 from language_models import SIZES, LanguageModel
 from nodes import SCHEMES, Node, Nodes, Pace, reporting_failure, result_name
 from report import Report
-from worker import log
+from worker import become_own_machine, log
 
 TOKENS = 8
 WARM_START, ROUND = 2, 4  # steps of diloco
@@ -49,6 +49,7 @@ def train_plain(millions: int, _: Node) -> None:
 
 
 def train(millions: int, scheme: str, steps: int, node: Node) -> None:
+    become_own_machine()
     task = LanguageModel(millions, TOKENS, texts=2 * steps + 4)
     validation, training = task.texts[:4], task.texts[4:]
     with torch.no_grad():

@@ -16,6 +16,7 @@ class Shape(NamedTuple):
     positions: int
     tokens: int  # in an example
     micro_batch_size: int
+    lora_rank: int = 0  # if positive, only adapters of the feed-forward layers are trained
 
 
 SHAPES = {
@@ -24,7 +25,24 @@ SHAPES = {
     # GPT-2. Its micro-batches are short, so that the peak memory of the activations does not hide
     # memory that is used later in the step.
     "large": Shape(50257, 768, 12, positions=1024, tokens=8, micro_batch_size=1),
+    "25m": Shape(11800, 512, 6, positions=64, tokens=64, micro_batch_size=4),
+    "124m": Shape(50257, 768, 12, positions=1024, tokens=64, micro_batch_size=4),
+    "lora": Shape(50257, 768, 12, positions=1024, tokens=64, micro_batch_size=4, lora_rank=16),
 }
+
+
+class LowRankAdapter(nn.Module):
+    """LoRA (Hu et al., 2021)."""
+
+    def __init__(self, frozen: nn.Linear, rank: int) -> None:
+        super().__init__()
+        self.frozen = frozen
+        self.down = nn.Linear(frozen.in_features, rank, bias=False)
+        self.up = nn.Linear(rank, frozen.out_features, bias=False)
+        nn.init.zeros_(self.up.weight)
+
+    def forward(self, inputs: torch.Tensor) -> torch.Tensor:
+        return self.frozen(inputs) + self.up(self.down(inputs))
 
 
 class Transformer(nn.Module):
@@ -40,6 +58,11 @@ class Transformer(nn.Module):
             for _ in range(shape.layers))
         self.norm = nn.LayerNorm(shape.width)
         self.mask = nn.Transformer.generate_square_subsequent_mask(shape.tokens)
+        if shape.lora_rank:
+            self.requires_grad_(False)
+            for layer in self.layers:
+                layer.linear1 = LowRankAdapter(layer.linear1, shape.lora_rank)
+                layer.linear2 = LowRankAdapter(layer.linear2, shape.lora_rank)
 
     def forward(self, texts: torch.Tensor) -> torch.Tensor:
         inputs, targets = texts[:, :-1], texts[:, 1:]
@@ -55,9 +78,10 @@ class Training:
         torch.manual_seed(0)
         self.shape = SHAPES[model]
         self.model = Transformer(self.shape)
-        self.optimizer = torch.optim.AdamW(self.model.parameters(), lr=1e-4)
+        trained = [parameter for parameter in self.model.parameters() if parameter.requires_grad]
+        self.optimizer = torch.optim.AdamW(trained, lr=1e-4)
         self.texts = torch.randint(self.shape.vocabulary, (2**14, self.shape.tokens + 1))
-        log("model", parameters=sum(parameter.numel() for parameter in self.model.parameters()),
+        log("model", parameters=sum(parameter.numel() for parameter in trained),
             micro_batch_size=self.shape.micro_batch_size)
 
     def compute(self, model: nn.Module, texts: torch.Tensor, scale: float | None = None) -> None:

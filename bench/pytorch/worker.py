@@ -1,5 +1,6 @@
 """One process of a job (jobs.py): `worker.py ROLE OPTIONS_AS_JSON`. It runs until it is killed."""
 
+import ctypes
 import importlib.util
 import json
 import os
@@ -7,7 +8,10 @@ import signal
 import sys
 import time
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, NamedTuple
+
+_CLONE_NEWUTS, _CLONE_NEWUSER = 0x04000000, 0x10000000
 
 
 class Options(NamedTuple):
@@ -19,6 +23,7 @@ class Options(NamedTuple):
     heartbeat_timeout_ms: int = 500  # for torchft, whose default is 5,000
     rejoins: bool = False  # whether a node that Hemiola's launcher restarts joins the job again
     block_steps: int = 1  # the steps after which `interleaved` changes to the other system
+    shares_machine: bool = True  # see become_own_machine()
 
 
 def rank() -> int:
@@ -32,6 +37,19 @@ def log(kind: str, **fields: Any) -> None:
         file.write(json.dumps(event) + "\n")
 
 
+def become_own_machine() -> None:
+    """Keeps Hemiola from sharing memory with other nodes. Call it before any thread starts.
+
+    Sums then go through sockets, and the resident set includes no pages of other nodes."""
+    user, group = os.getuid(), os.getgid()
+    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWUTS | (_CLONE_NEWUSER if user else 0)):
+        raise OSError(ctypes.get_errno(), "this needs root or user namespaces")
+    if user:
+        Path("/proc/self/setgroups").write_text("deny")
+        Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
+        Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
+
+
 def lighthouse(options: Options) -> None:
     """Runs the central server of torchft, with short timeouts. It has no CPU quota."""
     # Importing the extension by itself saves the seconds that importing PyTorch takes.
@@ -43,6 +61,8 @@ def lighthouse(options: Options) -> None:
 
 
 def main(role: str, options: Options) -> None:
+    if not options.shares_machine:
+        become_own_machine()
     if role == "lighthouse":
         lighthouse(options)
     elif int(os.environ.get("HEMIOLA_RESTARTS", 0)) and not options.rejoins:
