@@ -59,6 +59,7 @@ class Node {
     // Tables above their share of this are redistributed during training instead of before it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};
+    steps::Host host = {};
   };
 
   // `setup` must outlive this.

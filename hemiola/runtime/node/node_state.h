@@ -29,7 +29,8 @@ class NodeState {
   // An initial node makes its tables at once, assuming that its rank will equal its id. `config`
   // and the declarations, which differ only in the addresses of their arrays, must outlive this.
   NodeState(const EngineConfig& config, std::vector<const Declarations*> worker_declarations,
-            NodeId self, size_t large_bytes, const steps::Tuning& tuning);
+            NodeId self, size_t large_bytes, const steps::Tuning& tuning,
+            const steps::Host& host = {});
 
   // Loads the tables ahead of renew(), which would block the event loop and with it the heartbeats.
   void preload(const Resumed& resumed);
