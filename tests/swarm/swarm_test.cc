@@ -161,22 +161,6 @@ TEST(Swarm, Small_jobs_pass_all_checks_with_the_heartbeats_of_a_large_job) {
   }
 }
 
-// A node joins the only remaining node of a job, and their link stalls before the model has been
-// transferred. Each is half of the members, so either could remove the other.
-TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
-  TrialRunner runner;
-  const Outcome outcome = runner.run(random_trial(1507));
-  EXPECT_EQ(outcome.error, "");
-  EXPECT_TRUE(outcome.fenced_nodes.contains(NodeId{0}));  // the new node
-  EXPECT_FALSE(outcome.lost);
-}
-
-// The last member stops while a node is joining, and that node's connection is never closed.
-TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
-  TrialRunner runner;
-  EXPECT_EQ(runner.run(random_trial(4268)).error, "");
-}
-
 // Nodes 2 and 3 are killed while their links to node 1 are down, and the leader is killed too.
 // Their new processes contact only the leader's new process, so node 1 must find out by itself that
 // the old ones are gone.
@@ -452,6 +436,42 @@ Trial small_trial(uint32_t nodes) {
 }
 
 Instant at(Duration time) { return Instant{} + time; }
+
+// Node 1 asks to join node 0, which has the model in its program's memory.
+Trial joining_trial(std::vector<sim::Fault> faults) {
+  Trial trial = small_trial(1);
+  trial.use_copying_level();
+  trial.joining_nodes = 1;
+  trial.faults = std::move(faults);
+  trial.faults.push_back(sim::restart(at(milliseconds(100)), NodeId{1}));
+  return trial;
+}
+
+// Their link stalls after each message of the admission in turn. Each node is half of the members,
+// so either could remove the other.
+TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
+  TrialRunner runner;
+  std::set<NodeId> removed;
+  for (int ms = 100; ms < 2000 && !removed.contains(NodeId{0}); ms += 20) {
+    const Outcome outcome = runner.run(
+        joining_trial({sim::clog({}, NodeId{1}, NodeId{0}, seconds(2), milliseconds(40)),
+                       sim::clog({}, NodeId{0}, NodeId{1}, seconds(2), milliseconds(40)),
+                       sim::cut_one_way(at(milliseconds(ms)), NodeId{0}, NodeId{1}, seconds(6))}));
+    EXPECT_EQ(outcome.error, "") << ms;
+    EXPECT_FALSE(outcome.lost) << ms;
+    removed.insert(outcome.fenced_nodes.begin(), outcome.fenced_nodes.end());
+  }
+  EXPECT_EQ(removed.size(), 2u) << "the stalls must begin before and after the model has arrived";
+}
+
+// The job ends while a node waits for its admission, and that node's connection is not closed.
+TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
+  const Outcome outcome = TrialRunner().run(joining_trial(
+      {sim::slow({}, NodeId{0}, milliseconds(100), 10),
+       sim::cut_one_way(at(milliseconds(110)), NodeId{0}, NodeId{1}, seconds(3600))}));
+  EXPECT_EQ(outcome.error, "");
+  EXPECT_LT(outcome.hours, 0.1);
+}
 
 // The store is unavailable, so the node that throws still takes the killed node 1 for a member, and
 // exits without ending the job. Then the store loses the membership. The job cannot start from
