@@ -94,7 +94,9 @@ class ResumedJob {
   void edit_script() {
     // A `break` on the way to a position in the middle of an epoch is an error.
     const bool may_shrink = script_.outer != Script::Outer::endless || ending_ == "finish";
-    if (ending_.empty() || random_.chance(0.6))
+    if (ending_ == "finish" && script_.epochs < script_.max_epochs && random_.chance(0.5))
+      ++script_.epochs;
+    else if (ending_.empty() || random_.chance(0.6))
       script_.epochs = from(may_shrink ? 1 : script_.epochs, script_.max_epochs);
     script_.prunes_at_end = random_.chance(0.5);
     script_.pushes_at_end = random_.chance(0.5) && !script_.has_steps();

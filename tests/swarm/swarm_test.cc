@@ -467,9 +467,11 @@ TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
 // The job ends while a node waits for its admission, and that node's connection is not closed.
 TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
   const Outcome outcome = TrialRunner().run(joining_trial(
-      {sim::slow({}, NodeId{0}, milliseconds(100), 10),
+      {sim::store_outage(at(milliseconds(20)), seconds(3600)),
        sim::cut_one_way(at(milliseconds(110)), NodeId{0}, NodeId{1}, seconds(3600))}));
   EXPECT_EQ(outcome.error, "");
+  EXPECT_EQ(outcome.max_nodes, 1u);
+  EXPECT_GT(outcome.hours, 60.0 / 3600);  // one join timeout for the silence, and one to connect
   EXPECT_LT(outcome.hours, 0.1);
 }
 
@@ -548,7 +550,7 @@ TEST(Swarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
     growing.faults.push_back(sim::restart(at(milliseconds(10)), NodeId{n}));
   }
   double grown_loss = 0, large_loss = 0, small_loss = 0;
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
     growing.seed = large.seed = seed;
     const Outcome outcome = runner.run(growing);
     EXPECT_EQ(outcome.error + convergence_error(growing, outcome, runner), "");
