@@ -58,6 +58,7 @@ class GroupController {
   // Even a proposal of an older plan must be declined, or the other group would wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_begin_round(now); }
+  void forget_mean() { mean_.reset(); }
 
   // Starts no further rounds or trades. Once those in progress have ended, is_drained() stays true.
   void freeze();

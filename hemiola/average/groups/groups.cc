@@ -46,6 +46,13 @@ void GroupRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
   local_worker(worker).member.report_ready(true, pass_);
 }
 
+// A trade of an older mean would move the groups apart again.
+void GroupRounds::continue_from_mean() {
+  for (LocalWorker& s : workers_) {
+    if (s.controller) s.controller->forget_mean();
+  }
+}
+
 void GroupRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
   sender_.open(out);
   const auto parsed = sender_.parse(message);

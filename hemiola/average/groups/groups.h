@@ -37,6 +37,7 @@ class GroupRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void all_idle() override { ++pass_; }
+  void continue_from_mean() override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // `tag` is the id of a controller's worker plus 1.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
