@@ -1,5 +1,5 @@
-// Online logistic regression on a stream of clicks. There are no epochs and no blocks: each worker
-// reads its own stream, and the program counts its own rounds.
+// Online logistic regression on a stream of clicks. There are no blocks: each worker reads its own
+// stream, and an epoch is a round of a few steps.
 //   hemiola run -n 4 ./stream [ROUNDS]
 #include <hemiola/hemiola.h>
 
@@ -36,10 +36,7 @@ int main(int argc, char** argv) try {
   hemiola::Run run = hemiola::join();
   const hemiola::Table weights = run.table("weights", {.rows = kFeatures});
 
-  int round = 0;
-  run.state("round", round);
-  for (; round < rounds; ++round) {
-    run.commit();  // in a new process, the first call sets `round` to where the job is
+  for (const int round : run.epochs(rounds)) {
     hemiola::Random stream(hemiola::mix(round, run.id()));
     double loss = 0;
     for (int step = 0; step < kStepsPerRound; ++step) {

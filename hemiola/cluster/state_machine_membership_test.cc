@@ -728,5 +728,84 @@ TEST_F(ClusterMembership, The_job_ends_when_only_nodes_that_have_not_trained_yet
   EXPECT_NE(end->reason.find("continue from the last checkpoint with --resume"), std::string::npos);
 }
 
+// Node 0 leads a running job, which node 3 has asked to join.
+class AdmissionOnRequest : public ClusterMembership {
+ protected:
+  AdmissionOnRequest() {
+    start_node(0);
+    machine_->admit_only_on_request();
+    link({1, 2, 3});
+    for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, Ready{}.encode());
+    receive(0, Kind::start, Start{}.encode());
+    request_join(3, 13, /*is_loading_data=*/true);
+    EXPECT_FALSE(machine_->wants_pause());
+    request_join(3, 13);
+  }
+  void admit() { on(CallPosted{&call_}); }
+  void begin_proposed_generation() {
+    on(MembershipStored{std::exchange(out_.proposals, {}).at(0).membership});
+    on(WorkersStopped{});
+    for (uint32_t n = 0; n < 3; ++n)
+      on(MessageArrived{{NodeId{n}, NodeId{0}, generation_, Kind::ready, Ready{}.encode()}});
+  }
+
+  AdmitNodes call_;
+};
+
+TEST_F(AdmissionOnRequest, A_node_waits_until_the_program_admits_it) {
+  wait(seconds(100), {1, 2, 3});
+  EXPECT_TRUE(machine_->wants_pause());
+  EXPECT_EQ(proposed_members(), "");
+  admit();
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12 3.13");
+  begin_proposed_generation();
+  EXPECT_FALSE(machine_->wants_pause());
+}
+
+TEST_F(AdmissionOnRequest, The_removal_of_a_member_admits_nobody) {
+  receive(2, Kind::failed, Failed{Failed::What::node_only, 2, "boom"}.encode());
+  EXPECT_EQ(proposed_members(), "0.10 1.11");
+  begin_proposed_generation();
+  EXPECT_EQ(proposed_members(), "");
+  EXPECT_TRUE(machine_->wants_pause());
+}
+
+TEST_F(AdmissionOnRequest, A_request_makes_one_generation_even_if_the_node_is_gone) {
+  on(PeerLost{NodeId{3}, "gone"});
+  admit();
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12");
+  begin_proposed_generation();
+  link({3});
+  request_join(3, 14);
+  EXPECT_EQ(proposed_members(), "");
+}
+
+TEST_F(AdmissionOnRequest, The_job_does_not_pause_while_the_store_is_away) {
+  on(StoreLost{"no answer"});
+  wait(ClusterOptions().patience + seconds(5), {1, 2, 3});
+  EXPECT_FALSE(machine_->wants_pause());
+  EXPECT_EQ(find_job_over(out_), nullptr);
+  on(MembershipStored{three_members(Generation{1})});
+  EXPECT_TRUE(machine_->wants_pause());
+}
+
+TEST_F(AdmissionOnRequest, An_admission_is_proposed_again_after_an_outage_of_the_store) {
+  admit();
+  on(StoreLost{"no answer"});
+  wait(seconds(5), {1, 2, 3});
+  out_.proposals.clear();
+  on(MembershipStored{three_members(Generation{1})});
+  wait(seconds(3), {1, 2, 3});
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12 3.13");
+}
+
+TEST_F(AdmissionOnRequest, The_job_ends_if_the_store_fails_for_good_during_an_admission) {
+  admit();
+  on(StoreLost{"no answer"});
+  wait(ClusterOptions().patience + seconds(5), {1, 2, 3});
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kRetryStatus);
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -107,7 +107,7 @@ TEST(ClusterStateMachine, A_finished_worker_does_not_end_the_job_of_the_others) 
   EXPECT_TRUE(h.over(1) && h.over(1)->ok);
 }
 
-TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_pass_is_cut) {
+TEST(ClusterStateMachine, The_totals_of_a_pass_reach_every_log_unless_blocks_were_withheld) {
   Harness h(2, 1);
   h.start_all();
   h.deliver_all();
@@ -117,7 +117,7 @@ TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_
       reduce->round = round;
       reduce->closes = 0;
       reduce->blocks_withheld = round == 0 && w == 1;
-      reduce->restart_points = {{3, 0, "of worker " + std::to_string(w), "record"}};
+      reduce->values = {10.0 + round};
       h.post(reduce, WorkerId{w});
     }
     h.deliver_all();
@@ -126,7 +126,7 @@ TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_
     const auto begin = std::make_shared<Begin>();
     h.post(begin, WorkerId{w});
     EXPECT_EQ(begin->log.pass(), 1u);
-    EXPECT_EQ(begin->log.restart_points().at(3), (RestartPoint{3, 0, "of worker 0", "record"}));
+    EXPECT_EQ(begin->log.last_totals().reduced, std::vector<double>{22});
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -138,6 +139,28 @@ inline void expect_error(ErrorCode code, const std::function<void()>& action) {
   } catch (const Error& error) {
     EXPECT_EQ(to_string(error.code()), to_string(code)) << error.what();
   }
+}
+
+inline size_t count_warnings(Config config, const std::function<void(hemiola::Run&)>& work) {
+  std::vector<LogMessage> logged;
+  collect(config, logged);
+  simulate(config, work);
+  return static_cast<size_t>(std::ranges::count(logged, Level::warning, &LogMessage::level));
+}
+
+// Runs a Counting job and stops it after `steps` steps. An epoch has 200 steps.
+inline void stop_counting(Config config, int steps) {
+  std::stop_source stop;
+  std::vector<RunFinished> finished;
+  collect(config, finished);
+  config.stop = stop.get_token();
+  config.simulation.ns_per_example = 1e6;
+  const Counting counting{.after_step = [&](Run&, int) {
+    if (--steps == 0) stop.request_stop();
+  }};
+  expect_error(ErrorCode::interrupted, [&] { simulate(config, counting); });
+  ASSERT_EQ(finished.size(), 1u);
+  EXPECT_TRUE(finished[0].ended_early);
 }
 
 }  // namespace hemiola::runtime

@@ -1,9 +1,8 @@
-// Tests the tables, replicas and samplers of a user program in the simulator.
+// Tests the tables and samplers of a user program in the simulator.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cmath>
-#include <limits>
 #include <numeric>
 #include <set>
 
@@ -12,47 +11,6 @@
 
 namespace hemiola::runtime {
 namespace {
-
-TEST(UserProgram, An_exact_table_has_each_push_once_whichever_node_fails) {
-  uint64_t seed = 0, runs_with_double_counts = 0;
-  for (const char* scheme : {"ssp(3)", "bsp", "bsp strict", "essp(2)", "async"}) {
-    for (uint64_t i = 0; i < seeds_each(); ++i) {
-      SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
-      Counting counting;
-      EXPECT_EQ(simulate(with_a_kill(seed, scheme), std::ref(counting)).nodes_lost, 1U);
-      counting.expect_exact();
-      runs_with_double_counts += counting.plain != counting.exact;
-    }
-  }
-  EXPECT_GT(runs_with_double_counts, 0U)
-      << "negative control: without stamps some pushes count twice";
-}
-
-TEST(UserProgram, An_exact_table_has_each_push_once_when_two_nodes_fail_in_one_epoch) {
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    Random random(seed);
-    const double first = random.uniform(0.1, 0.3);
-    Config config = silent({.nodes = 2, .workers = 2, .scheme = "bsp strict", .seed = seed});
-    config.simulation = {.ns_per_example = 1e7,
-                         .kills = {{1, first}, {0, first + 0.5}},
-                         .restarts = {{1, first + 0.01}}};
-    constexpr size_t kExamples = 800, kRows = 5;  // every block pushes to every row
-    std::vector<float> counts;
-    const Result result = simulate(config, [&](hemiola::Run& run) {
-      const Table table = run.table("counts", {.rows = kRows, .exact = true});
-      for (const Examples block : run.blocks(kExamples, 10)) {
-        for (const size_t example : block) {
-          table.push({example % kRows}, {1});
-          run.step(1);
-        }
-      }
-      run.once([&] { counts = table.values(); });
-    });
-    EXPECT_EQ(result.nodes_lost, 2U);
-    EXPECT_EQ(counts, std::vector<float>(kRows, kExamples / kRows));
-  }
-}
 
 TEST(UserProgram, Pushes_of_surviving_nodes_count_once_under_every_placement) {
   uint64_t seed = 1000;
@@ -83,200 +41,6 @@ TEST(UserProgram, Pushes_of_surviving_nodes_count_once_under_every_placement) {
       EXPECT_EQ(std::ranges::max(times), 1);
     }
   }
-}
-
-TEST(UserProgram, Replicas_learn_and_agree_under_every_scheme_with_a_failure) {
-  uint64_t seed = 2000;
-  for (const char* scheme :
-       {"allreduce", "local(4)", "outer(2)", "gossip", "gossip(2)", "consensus", "backup_workers",
-        "groups(2, 2)", "bsp", "ssp(3)", "diloco(4)"}) {
-    for (uint64_t i = 0; i < seeds_each() / 4; ++i) {
-      SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
-      Config config = with_a_kill(seed, scheme);
-      config.workers = 1;
-      simulate(config, [&](hemiola::Run& run) {
-        std::vector<float> x(300, 5);
-        run.replica("x", x);
-        for ([[maybe_unused]] const int epoch : run.epochs(3)) {
-          for (const Examples block : run.blocks(400, 2)) {
-            for (float& value : x) value -= 0.1f * (value - (block[0] % 4 ? 0.9f : 1.1f));
-          }
-        }
-        const auto sums = run.sum({1, x[299]});
-        EXPECT_EQ(sums[1], sums[0] * x[299]);
-        EXPECT_NEAR(x[299], 1, 0.3);
-        run.finish();
-      });
-    }
-  }
-}
-
-TEST(UserProgram, Tables_stay_on_the_parameter_server_while_a_replica_is_averaged) {
-  uint64_t seed = 3000;
-  for (const char* scheme : {"allreduce", "diloco(4)", "gossip", "groups", "backup_workers"}) {
-    for (uint64_t i = 0; i < seeds_each() / 4; ++i) {
-      SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
-      simulate(with_a_kill(seed, scheme), [&](hemiola::Run& run) {
-        const Table visits = run.table("visits", {.dim = 1});
-        std::vector<float> x(300, 5);
-        run.replica("x", x);
-        for ([[maybe_unused]] const int epoch : run.epochs(3)) {
-          for (const Examples block : run.blocks(400, 2)) {
-            for (float& value : x) value -= 0.1f * (value - 1);
-            visits.push({static_cast<int64_t>(block[0])}, {1});
-          }
-          // If the table were averaged, a visit would count only as a fraction. After a failure it
-          // may count twice.
-          for (int64_t key = 0; key < 400; key += 38)
-            EXPECT_GE(visits.pull({key})[0][0], epoch + 1);
-        }
-        EXPECT_NEAR(x[299], 1, 0.3);
-        run.finish();
-      });
-    }
-  }
-}
-
-TEST(UserProgram, An_edit_of_a_replica_counts_once_although_a_new_process_replays_it) {
-  for (const char* scheme : {"gossip", "diloco(2)"}) {
-    for (int tenths = 1; tenths < 12; ++tenths) {
-      const Simulation faults{.ns_per_example = 1e6,
-                              .kills = {{1, tenths * 0.1}},
-                              .restarts = {{1, tenths * 0.1 + 0.03}}};
-      simulate(silent({.nodes = 3, .scheme = scheme, .simulation = faults}),
-               [&](hemiola::Run& run) {
-                 std::vector<float> x(1);
-                 run.replica("x", x);
-                 for ([[maybe_unused]] const int epoch : run.epochs(20)) {
-                   x[0] += 100;
-                   run.barrier();
-                   run.step(100);
-                   run.step(1);
-                 }
-                 EXPECT_NEAR(x[0], 2000, 1) << scheme << ", " << tenths;
-                 run.finish();
-               });
-    }
-  }
-}
-
-TEST(UserProgram, An_evaluation_does_not_move_a_replica_or_count_as_training) {
-  simulate(silent({.nodes = 2, .scheme = "diloco(2)"}), [](hemiola::Run& run) {
-    std::vector<float> x(1);
-    run.replica("x", x);
-    for ([[maybe_unused]] const int epoch : run.epochs(1)) {
-      for ([[maybe_unused]] const Examples block : run.blocks(40, 1)) x[0] += 1;
-      const float trained = x[0];
-      for ([[maybe_unused]] const Examples block : run.blocks(30, 1)) EXPECT_EQ(x[0], trained);
-    }
-    EXPECT_EQ(run.history().back().samples, 40u);
-    run.finish();
-  });
-}
-
-// The value decays like a running variance of tiny inputs. Steps are much faster than messages, so
-// if the workers' changes of their outdated copies were added up, the sum would be negative.
-TEST(UserProgram, Statistics_of_a_replica_in_a_table_stay_within_the_range_of_the_workers_values) {
-  for (const size_t statistics : {0, 1}) {
-    float lowest = 1;
-    std::set<float> results;
-    simulate(silent({.nodes = 3, .scheme = "async"}), [&](hemiola::Run& run) {
-      std::vector<float> values = {0, 1};
-      run.replica("model", values, statistics);
-      for (int step = 0; step < 50; ++step) {
-        values[0] += 1;
-        values[1] /= 2;
-        run.step(1);
-        lowest = std::min(lowest, values[1]);
-      }
-      run.barrier();
-      EXPECT_NEAR(values[0], 50, 1e-3);
-      results.insert(values[1]);
-      lowest = std::min(lowest, values[1]);
-      run.finish();
-    });
-    EXPECT_EQ(results.size(), 1U);
-    const float rounding = 1e-6F;  // of the differences from the initial value 1
-    EXPECT_EQ(lowest > -rounding, statistics > 0)
-        << "without statistics, it is the negative control";
-  }
-}
-
-TEST(UserProgram, Averaging_leaves_constant_statistics_of_a_replica_unchanged) {
-  simulate(silent({.nodes = 3, .workers = 2, .scheme = "gossip"}), [](hemiola::Run& run) {
-    const std::vector<float> initial = {0, std::numeric_limits<float>::lowest(), 0.1f};
-    std::vector<float> x = initial;
-    run.replica("x", x, 2);
-    run.barrier();
-    x[0] = static_cast<float>(run.id());
-    run.barrier();
-    EXPECT_EQ(x, (std::vector<float>{2.5f, initial[1], initial[2]}));
-    run.finish();
-  });
-}
-
-// Runs `program` many times, and kills one node in each run, at times that cover the whole job. In
-// every second run, the node is restarted.
-void with_kills_at_all_times(const std::function<void(hemiola::Run&)>& program) {
-  constexpr uint32_t kRuns = 300;
-  Config config = silent({.nodes = 3, .scheme = "ssp(3)", .simulation = {.ns_per_example = 1e5}});
-  const double duration = simulate(config, program).seconds;
-  for (uint32_t i = 0; i < kRuns && !testing::Test::HasFailure(); ++i) {
-    const double at = duration * i / kRuns;
-    SCOPED_TRACE(testing::Message() << "node " << i % 3 << " is killed at " << at);
-    config.simulation.kills = {{i % 3, at}};
-    config.simulation.restarts.clear();
-    if (i % 2 == 0) config.simulation.restarts = {{i % 3, at + 1e-4}};
-    simulate(config, program);
-  }
-}
-
-TEST(UserProgram, A_change_that_all_workers_make_to_a_replica_counts_once_whenever_a_node_fails) {
-  const auto program = [](hemiola::Run& run) {
-    std::vector<float> x = {8};
-    run.replica("x", x);
-    run.barrier();
-    run.spend(3e-4 * run.id());  // the workers arrive one after the other
-    x[0] /= 2;
-    run.barrier();
-    EXPECT_NEAR(x[0], 4, 1e-5);
-    run.finish();
-  };
-  with_kills_at_all_times(program);
-}
-
-// The mean of the changes of any two or three workers is between -1.5 and 1.5. The replica has rows
-// on all nodes.
-TEST(UserProgram, The_change_of_every_surviving_worker_counts_in_the_mean_of_a_replica) {
-  const auto program = [](hemiola::Run& run) {
-    std::vector<float> x(100'000);
-    run.replica("x", x);
-    run.barrier();
-    const std::array<float, 3> changes = {3, -3, 0};
-    std::ranges::fill(x, changes.at(static_cast<size_t>(run.id())));
-    if (run.workers() < 3) std::ranges::fill(x, 0);  // a node has failed already
-    run.barrier();
-    const auto [lowest, highest] = std::ranges::minmax(x);
-    EXPECT_NEAR(lowest, highest, 1e-5);
-    EXPECT_LT(std::abs(highest), 1.6) << "3 or -3 is the change of a single worker";
-    run.finish();
-  };
-  with_kills_at_all_times(program);
-}
-
-// Every step sets the statistic to the same value. A replacement may take no step at all.
-TEST(UserProgram, The_statistics_of_a_replica_are_those_of_the_workers_that_have_trained) {
-  const auto program = [](hemiola::Run& run) {
-    std::vector<float> x = {0, 1};
-    run.replica("x", x, 1);
-    for (const Examples block : run.blocks(12, 2)) {
-      x[1] = 0.03F;
-      run.step(block.size() * (1 + 5 * static_cast<size_t>(run.id())));
-    }
-    EXPECT_NEAR(x[1], 0.03, 1e-5);
-    run.finish();
-  };
-  with_kills_at_all_times(program);
 }
 
 // A node that is killed very early is restarted. The new process either arrives before training
@@ -321,36 +85,6 @@ TEST(UserProgram, A_simulation_in_which_all_nodes_are_killed_says_so) {
                [&] { simulate(silent({.nodes = 2, .simulation = simulation}), Counting()); });
 }
 
-TEST(UserProgram, A_large_state_causes_one_warning) {
-  for (const size_t megabytes : {1, 17}) {
-    Config config = silent();
-    std::vector<LogMessage> messages;
-    collect(config, messages);
-    simulate(config, [&](hemiola::Run& run) {
-      run.state(
-          "zeros", [&] { return std::string(megabytes << 20, '\0'); }, [](auto) {});
-      for ([[maybe_unused]] const int epoch : run.epochs(2)) run.barrier();
-    });
-    const auto warnings = std::ranges::count(messages, Level::warning, &LogMessage::level);
-    EXPECT_EQ(warnings, megabytes > 16 ? 1 : 0);
-  }
-}
-
-TEST(UserProgram, Large_sums_cause_one_warning_unless_commits_let_the_job_forget_them) {
-  for (const bool commits : {false, true}) {
-    Config config = silent();
-    std::vector<LogMessage> messages;
-    collect(config, messages);
-    simulate(config, [&](hemiola::Run& run) {
-      for (int i = 0; i < 90; ++i) {
-        if (commits) run.commit();
-        run.sum(std::vector<double>(100'000));
-      }
-    });
-    EXPECT_EQ(std::ranges::count(messages, Level::warning, &LogMessage::level), commits ? 0 : 1);
-  }
-}
-
 TEST(UserProgram, Equal_configurations_give_equal_runs) {
   const auto time = [](uint64_t seed) {
     Config config = with_a_kill(3, "ssp(1)");
@@ -359,55 +93,6 @@ TEST(UserProgram, Equal_configurations_give_equal_runs) {
   };
   EXPECT_EQ(time(1), time(1));
   EXPECT_NE(time(1), time(2));
-}
-
-TEST(UserProgram, A_replacement_gets_the_recorded_sums_and_repeats_nothing) {
-  int starts = 0, actions = 0;
-  const Config config =
-      silent({.nodes = 3,
-              .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}, .restarts = {{0, 0.6}}}});
-  simulate(config, [&](hemiola::Run& run) {
-    const Table table = run.table("t", {.rows = 1});
-    table.push({0}, {1});
-    EXPECT_EQ(run.sum(++starts), 1 + 2 + 3);
-    run.once([&] { ++actions; });
-    for (const Examples block : run.blocks(300, 7)) run.add(static_cast<double>(block.size()));
-    EXPECT_EQ(run.totals()[0], 300);
-    EXPECT_EQ(table.values()[0], 3);
-  });
-  EXPECT_EQ(starts, 4);
-  EXPECT_EQ(actions, 1);
-}
-
-TEST(UserProgram, A_replacement_that_would_read_newer_values_during_replay_leaves_the_job) {
-  std::vector<LogMessage> messages;
-  Config config =
-      silent({.nodes = 3,
-              .simulation = {.ns_per_example = 1e7, .kills = {{1, 0.5}}, .restarts = {{1, 0.6}}}});
-  collect(config, messages);
-  simulate(config, [&](hemiola::Run& run) {
-    const Table table = run.table("t", {.rows = 1, .init = constant(1), .exact = true});
-    const float first = table.pull({0})[0][0];
-    for ([[maybe_unused]] const Examples block : run.blocks(300, 1)) table.push({0}, {first});
-    EXPECT_EQ(table.values()[0], 301);
-  });
-  std::string log_text;
-  for (const LogMessage& message : messages) log_text += message.text;
-  EXPECT_NE(log_text.find("node 1 cannot catch up"), log_text.npos);
-}
-
-TEST(UserProgram, Pushes_to_an_exact_table_inside_once_are_not_doubled_if_the_worker_fails) {
-  int actions = 0;
-  simulate(silent({.nodes = 3, .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}}}),
-           [&](hemiola::Run& run) {
-             const Table table = run.table("t", {.rows = 9, .exact = true});
-             run.once([&] {
-               ++actions;
-               for (int i = 0; i < 90; ++i) table.push({i % 9}, {1}), run.step();
-             });
-             EXPECT_EQ(table.values(), std::vector<float>(9, 10));
-           });
-  EXPECT_EQ(actions, 2);
 }
 
 TEST(UserProgram, Rows_have_the_given_initial_values_and_each_edit_counts_once) {
@@ -545,9 +230,9 @@ TEST(UserProgram, Misuse_of_the_api_is_reported_with_an_explanation_and_no_worke
     for ([[maybe_unused]] const Examples block : run.blocks(n, 1)) run.step();
   };
   const std::vector<std::pair<std::string, std::function<void(hemiola::Run&)>>> mistakes = {
-      {"operation 1 is ", [](hemiola::Run& run) { run.id() ? run.barrier() : void(run.sum(1)); }},
-      {"operation 1 is ", [&](hemiola::Run& run) { run.id() ? run_blocks(run, 9) : void(); }},
-      {"operation 1 is blocks(", [&](hemiola::Run& run) { run_blocks(run, 9 + run.id()); }},
+      {"in the same order", [](hemiola::Run& run) { run.id() ? run.barrier() : void(run.sum(1)); }},
+      {"in the same order", [&](hemiola::Run& run) { run.id() ? run_blocks(run, 9) : void(); }},
+      {"has reached blocks(", [&](hemiola::Run& run) { run_blocks(run, 9 + run.id()); }},
       {"do not `break`", [](hemiola::Run& run) { run.blocks(9, 1).begin(); }},
       {"too late", [](hemiola::Run& run) { run.barrier(), run.table("t", {1}); }},
       {"has no row -1", [](hemiola::Run& run) { run.table("t", {4}).pull({-1}); }},

@@ -115,6 +115,7 @@ struct CheckpointedJob {
     progress_log.close(progress_log.pass(), {.blocks = {0.5, 10}, .ended = elapsed});
     progress_log.close(progress_log.pass(), {.ended = elapsed});
     const uint32_t now = progress_log.pass() / 2;
+    records.resize(now, {.elapsed = elapsed});
     for (const auto& set : sets) {
       for (uint32_t t = 0; t < set->size(); ++t) {
         for_each_owned_row(*set, t, [&](Key key, std::span<float> row) {
@@ -133,7 +134,7 @@ struct CheckpointedJob {
                                  .last = last,
                                  .tables = *sets[n],
                                  .examples = 10,  // in a pass
-                                 .epochs = [&] { return std::vector<EpochRecord>(now); },
+                                 .epochs = [&] { return records; },
                                  .program_state = program_state};
         checkpoints[n]->take_if_due(point, port,
                                     [&](auto own) { return all_reduce.sum(std::move(own)); });
@@ -157,6 +158,7 @@ struct CheckpointedJob {
   std::vector<std::string> saved;  // the folders of the checkpoints that were reported as saved
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;  // by node
   ProgressLog progress_log;
+  std::vector<EpochRecord> records;
   double elapsed = 0;  // the simulated training time in seconds
 };
 

@@ -77,24 +77,14 @@ TEST_F(CheckpointRowsTest, Checkpoints_of_another_run_in_the_same_folder_are_not
   EXPECT_EQ(source.open(4), "");
 }
 
-TEST_F(CheckpointRowsTest, Earlier_checkpoints_are_recognised_after_their_passes_are_forgotten) {
-  const auto epoch_with_restart_point = [](CheckpointedJob& job, const std::string& record) {
-    job.progress_log.add(RestartPoint{0, 0, "", ""});
-    job.progress_log.add(RestartPoint{0, job.progress_log.pass(), "", record});
-    job.epoch_and_wait();
-  };
-  epoch_with_restart_point(job_, "a");
-  epoch_with_restart_point(job_, "b");
-  damage("c/ckpt-000005/words.0.safetensors");
-  EXPECT_EQ(rows({4, 5}).open(5),
-            "the checkpoint of epoch 4 (" + folder_.path("c/ckpt-000004") + ")");
-
-  // A run at a later pass that has no totals in common with the first one.
+TEST_F(CheckpointRowsTest,
+       Checkpoints_of_another_run_are_not_used_although_they_have_fewer_passes) {
   CheckpointedJob other(folder_.path("c"), 2);
   while (other.progress_log.pass() < 20) other.progress_log.close({}, 0);
-  epoch_with_restart_point(other, "c");
-  damage("c/ckpt-000006/words.0.safetensors");
-  EXPECT_EQ(rows({6}).open(6).find("ckpt-000004"), std::string::npos);
+  other.elapsed = 0.25;
+  other.epoch_and_wait();
+  damage("c/ckpt-000004/words.0.safetensors");
+  EXPECT_EQ(rows({4}).open(4), "");
 }
 
 TEST_F(CheckpointRowsTest, The_resumed_checkpoint_is_used_until_the_run_has_written_its_own) {

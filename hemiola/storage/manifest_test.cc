@@ -43,8 +43,7 @@ Manifest example_checkpoint() {
   for (uint32_t pass = 0; pass < 4; ++pass) {
     m.progress_log->close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
   }
-  m.progress_log->add(RestartPoint{1, 1, "", "a"});
-  m.progress_log->add(RestartPoint{1, 3, std::string("\0\xff\"", 3), "b"});
+  m.progress_log->set_position(std::string("\0\xff\"", 3));
   m.progress_log->add(4, {7, {0.25, 100}});
   m.clock = 1234;
   m.nodes = 2;
@@ -76,13 +75,12 @@ TEST(Manifest, Manifests_of_models_and_checkpoints_survive_a_round_trip) {
     EXPECT_EQ(read.epoch(), m.epoch());
     EXPECT_EQ(read.progress_log->pass(), m.progress_log->pass());
     EXPECT_EQ(read.progress_log->done(), m.progress_log->done());
-    EXPECT_EQ(read.progress_log->restart_points(), m.progress_log->restart_points());
-    EXPECT_EQ(read.progress_log->totals().size(), m.progress_log->totals().size());
+    EXPECT_EQ(read.progress_log->position(), m.progress_log->position());
     EXPECT_EQ(read.progress_log->last_pass_ended(), m.progress_log->last_pass_ended());
   }
   const Manifest read = parse_manifest(to_json(example_checkpoint()), "m.json");
   EXPECT_EQ(read.epochs[0].loss, 1.0 / 3);
-  EXPECT_EQ(read.progress_log->totals(3)->ended, 1.0 / 6);
+  EXPECT_EQ(read.progress_log->last_pass_ended(), 1.0 / 6);
   EXPECT_FALSE(read.epochs[0].spread);
   EXPECT_EQ(example().bytes(), 300U + 200 + 30 + 100 + 7);
 }

@@ -403,7 +403,7 @@ def test_ctrl_c_stops_a_program_that_has_no_launcher(here):
 
 
 @pytest.mark.parametrize("program", [["./ratings", "ratings.tsv"], ["./stream"]],
-                         ids=["epochs", "commit"])
+                         ids=["blocks", "stream"])
 def test_nodes_join_and_leave_on_request(here, start, program):
     job = start("-n", "2", "--max-nodes", "8", *program, "1000000")
     run(here, "hemiola join --out out")

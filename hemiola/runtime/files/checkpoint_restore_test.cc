@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <fstream>
 
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/programs_for_test.h"
@@ -233,6 +234,71 @@ TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
             "sync.scheme has changed: every replica starts from the mean of the saved replicas");
   EXPECT_EQ(plan({"cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).scope, RestoreScope::model);
   EXPECT_EQ(plan({allreduce}, {}).scope, RestoreScope::all);
+}
+
+TEST(CheckpointRestore, Resuming_with_a_replica_of_another_size_is_refused) {
+  const test::TempFolder folder;
+  const auto with_size = [](size_t size) {
+    return [size](hemiola::Run& run) {
+      std::vector<float> replica(size);
+      run.replica("replica", replica);
+      for ([[maybe_unused]] const int epoch : run.epochs(1)) run.step();
+      run.finish();
+    };
+  };
+  const Config job = in_folder(folder, {.nodes = 2});
+  simulate(job, with_size(300));
+  // Both sizes take two rows of the replica's table.
+  expect_error(ErrorCode::incompatible, [&] { simulate(resuming(job), with_size(500)); });
+}
+
+TEST(CheckpointRestore, A_program_is_told_that_its_replicas_restart_from_their_mean) {
+  const test::TempFolder folder;
+  const auto work = [](hemiola::Run& run) {
+    run.table("t", {.rows = 4});
+    for ([[maybe_unused]] const int epoch : run.epochs(5 - run.workers())) run.step();
+  };
+  simulate(in_folder(folder, {.nodes = 3, .scheme = "local(2)"}), work);
+  Config config = resuming(in_folder(folder, {.nodes = 2, .scheme = "local(2)"}));
+  std::vector<TextOutput> printed;
+  collect(config, printed);
+  simulate(config, work);
+  EXPECT_TRUE(std::ranges::any_of(printed, [](const TextOutput& output) {
+    return output.text.find("starts from their mean") != std::string::npos;
+  }));
+}
+
+TEST(CheckpointRestore, A_checkpoint_of_a_program_with_other_state_is_refused) {
+  const test::TempFolder folder;
+  const auto with = [](const std::string& name, auto initial) {
+    return [=](hemiola::Run& run) {
+      auto variable = initial;
+      run.state(name, variable);
+      for ([[maybe_unused]] const int epoch : run.epochs(1)) ++variable;
+    };
+  };
+  simulate(in_folder(folder), with("a", 0));
+  expect_error("no state `b`", [&] { simulate(resuming(in_folder(folder)), with("b", 0)); });
+  expect_error("8 bytes", [&] { simulate(resuming(in_folder(folder)), with("a", 0.0)); });
+}
+
+TEST(CheckpointRestore,
+     A_checkpoint_of_version_0_2_is_refused_with_the_advice_to_start_from_the_model) {
+  const TempFolder folder, next;
+  simulate(in_folder(folder), Counting{.epochs = 1});
+  const GoodCheckpoint checkpoint = newest(folder.path("run/checkpoints"));
+  std::string text = to_json(checkpoint.manifest);
+  const size_t field = text.find("\"position\"");
+  text.replace(field, text.find(',', field) - field, R"("passes": [], "restart_points": [])");
+  text.resize(text.rfind(",\n  \"checksum\""));
+  std::ofstream(checkpoint.path + "/manifest.json")
+      << text << ",\n  \"checksum\": " << crc32(std::as_bytes(std::span(text))) << "\n}\n";
+
+  const auto resume = [&] { simulate(resuming(in_folder(folder)), Counting()); };
+  expect_error(ErrorCode::incompatible, resume);
+  expect_error("/model", resume);
+  simulate(in_folder(next, {.resume = folder.path("run/model")}), Counting{.epochs = 1});
+  EXPECT_EQ(saved_values(next, "exact").at(0), 16);
 }
 
 }  // namespace

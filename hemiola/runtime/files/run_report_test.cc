@@ -165,11 +165,8 @@ TEST(RunReport, Without_epochs_each_call_of_log_makes_one_record_whichever_node_
     std::vector<RunFinished> finished;
     collect(config, epochs), collect(config, changes), collect(config, finished);
     simulate(config, [](hemiola::Run& run) {
-      int i = 0;
-      for (run.state("i", i); i < 20; ++i) {
-        run.commit();
-        run.step(100 / run.workers());
-        run.barrier();
+      for (int i = 0; i < 20; ++i) {
+        for (const Examples block : run.blocks(100, 5)) run.step(block.size());
         run.log({{"loss", 1.0 + i}});
       }
     });

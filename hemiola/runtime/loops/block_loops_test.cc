@@ -122,14 +122,15 @@ TEST(BlockLoops, Both_tables_of_a_grid_are_saved_and_resumed_under_another_schem
     const test::TempFolder folder;
     GridCounting grid{.after_epoch = [](hemiola::Run& run, int epoch) {
       if (epoch == 0) run.save();
-      if (epoch == 1) run.checkpoint(), throw Error("enough");
+      if (epoch == 1) run.checkpoint();
+      if (epoch == 2) throw Error("enough");
     }};
     expect_error("enough", [&] { simulate(in_folder(folder, first), std::ref(grid)); });
     EXPECT_EQ(saved_values(folder, "users"), grid.rows_with(grid.kItemPartitions, grid.kUsers));
     EXPECT_EQ(saved_values(folder, "items"), grid.rows_with(grid.kUserPartitions, grid.kItems));
     grid.after_epoch = [](hemiola::Run& run, int epoch) {
-      EXPECT_GE(epoch, 1);
-      epoch == 1 ? run.checkpoint() : run.save();
+      EXPECT_EQ(epoch, 2);
+      run.save();
     };
     simulate(resuming(in_folder(folder, second)), std::ref(grid));
     grid.expect_exact();
@@ -264,8 +265,7 @@ TEST(BlockLoops, An_exact_table_refuses_pushes_in_a_loop_that_could_count_them_t
   expect_error("is exact", [&] { simulate(silent({.nodes = 2}), work); });
 }
 
-// A replacement that joins during the step replays the epoch's evaluate().
-TEST(BlockLoops, Changes_to_a_replica_after_a_replayed_evaluation_are_kept) {
+TEST(BlockLoops, Changes_to_a_replica_after_an_evaluation_are_kept_when_a_node_is_replaced) {
   for_each_kill({"ssp(3)"}, seeds_each() / 2, 1, [](const Config& config) {
     size_t programs = 0;
     simulate(config, [&](hemiola::Run& run) {
@@ -286,7 +286,7 @@ TEST(BlockLoops, Changes_to_a_replica_after_a_replayed_evaluation_are_kept) {
   });
 }
 
-TEST(BlockLoops, A_push_that_a_resumed_run_would_repeat_is_refused) {
+TEST(BlockLoops, A_push_before_a_loop_that_omits_its_barrier_is_refused) {
   const auto work = [](bool has_barrier) {
     return [=](hemiola::Run& run) {
       const Table table = run.table("t", {.rows = 1});
@@ -339,6 +339,21 @@ TEST(BlockLoops, A_plan_with_two_blocks_in_one_cell_is_refused) {
     run.for_each_block({.blocks = {{1, 0, 1}, {1, 0, 1}}}, [](Block&) {});
   };
   expect_error("two blocks", [&] { simulate(silent({.nodes = 2}), work); });
+}
+
+TEST(BlockLoops, With_another_block_size_the_unfinished_epoch_begins_again) {
+  for (const size_t block_size : {4, 20}) {
+    const test::TempFolder folder;
+    const Config config = in_folder(folder, {.nodes = 3});
+    stop_counting(config, 300);
+    int steps = 0;
+    Counting counting{.block_size = block_size, .after_step = [&](auto&, int) { ++steps; }};
+    simulate(resuming(config), std::ref(counting));
+    EXPECT_EQ(steps, 400);
+    EXPECT_EQ(counting.total, 3 * Counting::kExamples);
+    EXPECT_GE(std::ranges::min(counting.plain), 24);
+    EXPECT_EQ(counting.exact, counting.plain);
+  }
 }
 
 }  // namespace

@@ -58,7 +58,7 @@ TEST(RealNode, A_stop_ends_the_job_with_a_checkpoint_and_a_cancel_without) {
     (cancels ? config.cancel : config.stop) = source.get_token();
     expect_error(cancels ? ErrorCode::job_failed : ErrorCode::interrupted, [&] {
       run(config, [&](hemiola::Run& worker) {
-        for (;; source.request_stop()) worker.barrier();
+        for ([[maybe_unused]] const int epoch : worker.epochs()) source.request_stop();
       });
     });
     EXPECT_EQ(folder.has("run/summary.json"), !cancels);
