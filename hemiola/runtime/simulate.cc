@@ -7,6 +7,7 @@
 #include <cmath>
 #include <functional>
 #include <list>
+#include <map>
 #include <set>
 
 #include "hemiola/average/groups/messages.h"
@@ -201,6 +202,7 @@ class Simulator {
   Process start_process(NodeId id) {
     const bool is_restart = processes_.size() >= setup_.settings.nodes();
     ClusterOptions cluster = simulated_cluster(setup_.engine(), id, processes_.size() + 1);
+    instances_[id] = cluster.instance;
     steps::Tuning tuning;
     const Simulation& simulation = setup_.config.simulation;
     const bool is_miniature = simulation.miniature.chunk_values > 0;
@@ -236,7 +238,21 @@ class Simulator {
     setup_.events->text(utilisation_text(*world_, world_->now() - Instant{}));
   }
 
+  // Processes that wait for admission would otherwise wait until the deadline.
+  void end_if_no_member_is_left() {
+    const std::vector<Member>& members = world_->membership_in_store().members;
+    const auto is_alive = [this](const Member& member) {
+      return world_->alive(member.node) && instances_.at(member.node) == member.instance;
+    };
+    if (faults_.empty() || members.empty() || std::ranges::any_of(members, is_alive)) return;
+    if (std::exchange(has_lost_all_members_, true)) return;
+    for (const auto& [node, instance] : instances_) {
+      if (world_->alive(node)) world_->inject(sim::kill(world_->now(), node));
+    }
+  }
+
   void after_event() {
+    end_if_no_member_is_left();
     if (setup_.config.cancel.stop_requested()) throw Error("cancelled", ErrorCode::job_failed);
     if (setup_.config.stop.stop_requested() && !std::exchange(asked_to_stop_, true)) {
       for (NodeId node{0}; node.value < world_->nodes(); ++node.value) {
@@ -296,7 +312,7 @@ class Simulator {
     } else if (!outcome.finished || (!over.ok && over.reason.empty())) {
       over = {.reason =
                   "all nodes were killed, which ends a simulation even if one would be "
-                  "restarted later; let at least one node run at all times",
+                  "restarted later; let at least one node be in the job at all times",
               .code = ErrorCode::state_lost};
     }
     ended_at_ = world_->now();
@@ -326,8 +342,9 @@ class Simulator {
   const std::vector<NodeFault> faults_;
   std::set<const float*> replicas_;
   std::set<uint32_t> restarted_;
+  std::map<NodeId, uint64_t> instances_;  // of the newest processes
   Instant ended_at_;
-  bool asked_to_stop_ = false, has_reported_ = false;
+  bool asked_to_stop_ = false, has_reported_ = false, has_lost_all_members_ = false;
   std::list<SimulatedNode> processes_;  // including those that were killed
   std::optional<sim::World> world_;     // must be destroyed before `processes_`
 };

@@ -131,5 +131,15 @@ TEST(Boundaries, A_node_is_replaced_after_more_than_256_MB_of_sums_in_one_epoch)
   EXPECT_GT(sums_before_failure, 256);
 }
 
+TEST(Boundaries, The_state_is_lost_if_the_last_member_fails_before_a_replacement_is_admitted) {
+  Config config = replacing_node_1(2, 0.5);
+  config.simulation.kills.push_back({0, 2});
+  expect_error(ErrorCode::state_lost, [&] {
+    simulate(config, [](hemiola::Run& run) {
+      for ([[maybe_unused]] const int epoch : run.epochs(2)) run.spend(5);
+    });
+  });
+}
+
 }  // namespace
 }  // namespace hemiola::runtime
