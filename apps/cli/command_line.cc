@@ -426,6 +426,7 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   add_out(*run, command, "runs/NAME/N, with the next run number N");
+  run->add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
   add_launch_options(*run, command, raw);
   run->footer(
       "Write the options and any key=value settings first, then the program and its arguments.");
