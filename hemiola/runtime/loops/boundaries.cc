@@ -186,7 +186,7 @@ void Boundaries::end_loop(bool needs_checkpoint) {
          .before_end = [this] { save_alone(); }});
   }
   pass_end_of_loop();
-  note_end_of_training();
+  note_end_of_training(false);
 }
 
 bool Boundaries::is_break() const {
@@ -197,7 +197,7 @@ bool Boundaries::is_break() const {
 void Boundaries::leave_loop(std::function<void()> on_settled) noexcept {
   break_ = {std::move(on_settled)};
   last_boundary.clear();  // until it is settled, the break may be an exception of a Python program
-  note_end_of_training();
+  note_end_of_training(true);
   try {
     model_.set_replicas_aside();
     if (writes_checkpoints_ && program_.exists()) program_.set_aside();
@@ -217,6 +217,7 @@ void Boundaries::settle() {
     end_loop(true);
   });
   program_.drop_state_set_aside();
+  note_end_of_training(true);
 }
 
 void Boundaries::pass_end_of_loop() {
@@ -225,9 +226,10 @@ void Boundaries::pass_end_of_loop() {
 }
 
 // The supervisor compares this number between processes, so it must not count passes: a process may
-// fail before it settles a break.
-void Boundaries::note_end_of_training() {
-  meter_.work.set_loop_end(1 + program_.steps_done() + model_.stamps.blocks_before());
+// fail before it settles a break. A break that the others do not share was a Python exception.
+void Boundaries::note_end_of_training(bool by_break) {
+  const uint64_t work = program_.steps_done() + model_.stamps.blocks_before();
+  meter_.work.set_loop_end(2 * work + (by_break ? 2 : 1));
 }
 
 }  // namespace hemiola::runtime

@@ -80,7 +80,7 @@ class Boundaries {
   void settle();
   void admit(WorkerGeneration& generation);
   void warn_of_obstacle();
-  void note_end_of_training();
+  void note_end_of_training(bool by_break);
 
   WorkerSlot& slot_;
   MeteredWorker& meter_;
