@@ -145,9 +145,9 @@ TEST(TroubledJobs, A_job_that_cannot_continue_saves_first) {
     TroubledJob job(seed);
     job.config.settings = {seed % 2 ? "cluster.on_loss=end"
                                     : "cluster.min_nodes=" + std::to_string(job.config.nodes)};
-    // After steps 6 to 8 the others may wait in an evaluation or a sum. Their weights could be
+    // After steps 5 to 8 the others may wait in an evaluation or a sum. Their weights could be
     // swapped there, so a job that ends at once does not save them.
-    if (seed % 2 && job.step >= 6 && job.step <= 8) job.step -= 3;
+    if (seed % 2 && job.step >= 5 && job.step <= 8) job.step = 3 + job.step % 2;
     const auto fail = [](hemiola::Run& run) {
       run.spend(1);
       throw std::domain_error("planted");
