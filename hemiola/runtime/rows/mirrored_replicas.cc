@@ -19,12 +19,14 @@ void MirroredReplicas::add(TableId table, std::span<float> values, size_t statis
 // The program may have changed the statistics before its first call. The worker keeps these
 // changes only if the table still has the initial values from which they were computed.
 void MirroredReplicas::start(WorkerGeneration& generation) {
-  for (Replica& replica : replicas_) set_statistics_aside(replica);
-  push_changes(generation);
-  if (!generation.node.has_initial_values) {
-    for (Replica& replica : replicas_) replica.own_statistics.clear();
+  if (!are_shared()) return push_changes(generation), refresh(generation);
+  // The changes wait for the first step or mean. Shares pushed now would not survive a failure.
+  for (Replica& replica : replicas_) {
+    rebase(generation, replica, false);
+    if (generation.node.has_initial_values) continue;
+    std::ranges::copy(std::span(replica.base).last(replica.statistics),
+                      replica.values.last(replica.statistics).begin());
   }
-  refresh(generation);
 }
 
 void MirroredReplicas::load(WorkerGeneration& generation) {
