@@ -63,6 +63,26 @@ TEST(LocalSteps, Each_micro_batch_is_trained_once_and_counted_in_the_records) {
 }
 
 // Under groups(4, 3) the nodes are not equal, because one of them waits for the next round.
+TEST(LocalSteps, Weights_that_are_swapped_within_a_step_without_a_barrier_cause_one_warning) {
+  for (const auto& [swaps, has_barrier] : {std::pair(false, false), {true, true}, {true, false}}) {
+    Training training{.scheme = "gossip"};
+    training.after_step = [swaps, has_barrier](hemiola::Run& run, uint64_t step, float& weight) {
+      if (step % 5 != 1) return;  // the program evaluates in other steps
+      if (has_barrier) run.barrier();
+      if (swaps) weight += 1;
+      run.once([] {});
+      if (swaps) weight -= 1;
+    };
+    int warnings = 0;
+    Config config = config_of(training, 2);
+    config.listener = [&](const RunEvent& event) {
+      warnings += to_json_line(event).find("before the swap") != std::string::npos;
+    };
+    simulate_job(config, training);
+    EXPECT_EQ(warnings, swaps && !has_barrier);
+  }
+}
+
 TEST(LocalSteps, Equal_nodes_share_every_step_equally) {
   for (const std::string scheme : {"diloco", "gossip", "groups(4, 4)", "backup_workers"}) {
     const Training training = long_training(scheme);

@@ -62,7 +62,7 @@ void BorrowedReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   if (generation.place().workers() == 1 && !rule.has_outer_optimizer()) return;
   // A loop over blocks takes steps even if it only evaluates. Such steps must not start averaging
   // rounds, because momentum would move the model in them.
-  has_changed_ = has_changed_ || declared_.exact_steps() || hash() != hash_after_mean_;
+  has_changed_ = has_changed_ || declared_.exact_steps() || differ_from_mean();
   if (!has_changed_) return;
   StepCall call;
   call.examples = examples;

@@ -23,6 +23,7 @@ class BorrowedReplicas {
   bool are_in_use() const {
     return declared_.borrows_replicas() && (!declared_.exact_steps() || steps_are_local_);
   }
+  bool differ_from_mean() const { return hash() != hash_after_mean_; }
   void switch_to_local_steps() { steps_are_local_ = true; }
   // REQUIRES: the arrays have the initial values or the checkpoint's, unless this process joins.
   void start(WorkerGeneration& generation);

@@ -69,6 +69,12 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
   const bool has_stepped = model_.steps_done() > steps_before_iteration_;
   // The scheme continues from the last average, which may be one of weights that were swapped in.
   const bool has_averaged = operations_.pass_after_average() > first_pass_of_iteration_;
+  if (model_.is_local() && operations_.has_used_model_first() && replicas_.differ_from_mean()) {
+    boundaries_.warn(
+        "the weights have changed after an evaluation or once() within a local step; if they were "
+        "swapped for it, call barrier() before the swap, or slower nodes average with the swapped "
+        "weights");
+  }
   ++loop_.step;
   mark();
   const auto attempt = [&](WorkerGeneration& generation) {

@@ -104,6 +104,9 @@ std::vector<double> Operations::run(const Call& call) {
     generation.meter.work.set_in_collective(false);
   };
   slot_.until_done(attempt, call.before_end);
+  if (std::exchange(steps_at_last_call_, program_.steps_done()) != program_.steps_done()) {
+    has_used_model_first_ = call.name == "blocks()" || call.name == "once()";
+  }
   if (call.averages) pass_after_average_ = position_.pass();
   std::vector<double>& sums = totals->reduced;
   if (program_.is_local()) local_.apply_tally(std::span(sums).subspan(call.values.size()));

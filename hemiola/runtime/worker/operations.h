@@ -58,6 +58,10 @@ class Operations {
   bool wants_pause() const { return wants_pause_; }
   uint64_t passes_with_changes() const { return passes_with_changes_; }
   uint32_t pass_after_average() const { return pass_after_average_; }
+  // Whether the first operation after the latest step was one that uses the model.
+  bool has_used_model_first() const {
+    return steps_at_last_call_ == program_.steps_done() && has_used_model_first_;
+  }
   void note_changes() { has_seen_changes_ = true; }
 
   void enter_blocks() { is_in_blocks_ = true; }
@@ -91,6 +95,8 @@ class Operations {
   bool has_written_ = false, has_seen_changes_ = false, wants_pause_ = false;
   uint64_t passes_with_changes_ = 0;
   uint32_t pass_after_average_ = 0;
+  uint64_t steps_at_last_call_ = 0;
+  bool has_used_model_first_ = false;
 };
 
 }  // namespace hemiola::runtime
