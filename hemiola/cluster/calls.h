@@ -57,8 +57,8 @@ struct NextBlock : ClusterCall {
   // The blocks that the worker has finished since its last call.
   std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have called Reduce. The
-  // pass then stays open and the workers may continue it, for example after a checkpoint. This has
-  // no effect with `fixed`.
+  // pass then stays open and the workers may continue it, for example after a checkpoint. With
+  // `fixed` it pauses only to admit a node, because a pause changes the results.
   bool requests_pause = false;
   bool may_stop = true;  // if false, a job that is shutting down still completes the pass
   // `done` also goes to the node with this node's backups, and is then as durable as the rows.

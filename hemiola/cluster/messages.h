@@ -200,7 +200,7 @@ struct WantBlock {
 
 // leader → node: the answer to WantBlock.
 struct GiveBlock {
-  WorkerId worker;
+  WorkerId worker;  // kNoWorker: pauses a pass of fixed blocks, for which nobody asks
   uint32_t pass = 0;
   std::vector<uint32_t> blocks;
   // Blocks are left, but the job is stopping early or pausing.

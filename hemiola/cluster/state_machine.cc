@@ -323,8 +323,11 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     out.complete(call);
   } else if (call.op == ClusterOp::next_block) {
     auto& next = static_cast<NextBlock&>(call);
-    if (next.fixed)
+    if (next.fixed) {
+      if (next.requests_pause && wants_pause_ && !is_shutting_down())
+        calls_.pause_fixed_blocks(next.pass, out);
       return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
+    }
     calls_.request_blocks(next, now, out);
     if (!coordinates()) return;
     if (next.requests_pause) coordinator_->pause();

@@ -24,6 +24,7 @@ void WorkerCalls::on_membership_changed() {
   }
   pending_.clear();
   fixed_shares_.clear();
+  paused_pass_.reset();
   block_reports_ = 0;
 }
 
@@ -108,11 +109,19 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
                          call.plan->in_order, log_at_start_)};
   }
   if (share.next < share.blocks.size()) {
-    call.blocks_withheld = job_is_stopping && call.may_stop;
+    call.blocks_withheld = (job_is_stopping && call.may_stop) || paused_pass_ == call.pass;
     if (!call.blocks_withheld) call.blocks = {share.blocks[share.next++]};
     unfinished_blocks_.insert(call.blocks.begin(), call.blocks.end());
   }
   out.complete(call);
+}
+
+void WorkerCalls::pause_fixed_blocks(uint32_t pass, Outbox& out) {
+  if (std::exchange(paused_pass_, pass) == pass) return;
+  const Bytes body = GiveBlock{kNoWorker, pass, {}, true}.encode();
+  for (const Member& member : membership_.members) {
+    if (member.node != options_.self) out.send(member.node, Kind::give_block, body);
+  }
 }
 
 ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
@@ -133,6 +142,7 @@ void WorkerCalls::on_blocks_done(const BlocksDone& done) {
 }
 
 void WorkerCalls::on_give_block(const GiveBlock& give, Outbox& out) {
+  if (give.worker == kNoWorker) paused_pass_ = give.pass;
   const auto request = std::ranges::find_if(pending_, [&](const PendingCall& pending) {
     return pending.call->op == ClusterOp::next_block && pending.call->worker == give.worker;
   });
@@ -153,6 +163,7 @@ void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
     if (call.round != sum.round) return false;
     call.values = sum.totals.reduced;
     call.totals = sum.totals;
+    if (call.closes) paused_pass_.reset();
     call.closes = sum.closes;
     call.shutting_down = sum.shutting_down;
     out.complete(call);

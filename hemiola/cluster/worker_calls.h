@@ -47,6 +47,8 @@ class WorkerCalls {
   // Calls of workers. REQUIRES: start_work() was called under the current membership.
   void request_blocks(NextBlock& call, Instant now, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
+  // On the leader: makes all nodes withhold fixed blocks until the next attempt to close the pass.
+  void pause_fixed_blocks(uint32_t pass, Outbox& out);
   // Returns the worker's contribution, which the caller passes to the SumTree.
   [[nodiscard]] ReducePart reduce(Reduce& call, Instant now, Outbox& out);
   void finish(ClusterCall& call, Instant now, Outbox& out);
@@ -87,6 +89,7 @@ class WorkerCalls {
 
   std::vector<PendingCall> pending_;  // in the order in which the calls arrived
   std::map<WorkerId, FixedShare> fixed_shares_;
+  std::optional<uint32_t> paused_pass_;
   // The latest plan is kept so that it is hashed only once.
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_ = 0;

@@ -144,6 +144,8 @@ void Boundaries::pause_in_pass(WorkerGeneration& generation, bool may_admit) {
 
 // Every node has the position before the leader proposes, so it outlives any of them.
 void Boundaries::admit(WorkerGeneration& generation) {
+  // A strict run checkpoints the start of its pass, but a new process needs the current counters.
+  if (generation.start_of_pass && position_.here().loop) mark_blocks();
   if (generation.is_first_of_node()) {
     SetPosition call;
     call.position = position_.encode();
