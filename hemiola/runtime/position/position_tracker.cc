@@ -40,6 +40,7 @@ void PositionTracker::mark_epoch(Position::Epoch epoch) {
 }
 
 void PositionTracker::take_back_epoch() {
+  if (!variables_.differ_only_in_counters(at_previous_epoch_, here_.epoch->variables)) return;
   --here_.epoch->index;
   here_.epoch->variables = std::move(at_previous_epoch_);
   records_.drop_last(false);

@@ -42,7 +42,8 @@ class PositionTracker {
   void mark_epoch(Position::Epoch epoch);
   void mark_loop(Position::InnerLoop loop);
   void mark_blocks(std::vector<double> result = {});
-  // Makes the loop over epochs end where its last epoch has begun.
+  // Makes the loop over epochs end where its last epoch has begun, unless that has changed a
+  // variable.
   void take_back_epoch();
   // Forgets the inner loop that has ended, and keeps its result.
   void close_loop();

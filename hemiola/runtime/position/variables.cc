@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -43,6 +44,12 @@ void Variables::save_counters(SavedVariables& into) const {
   for (const auto& [name, variable] : variables_) {
     if (variable.is_counter) into[name] = std::make_shared<const std::string>(variable.save());
   }
+}
+
+bool Variables::differ_only_in_counters(const SavedVariables& a, const SavedVariables& b) const {
+  return std::ranges::all_of(variables_, [&](const auto& entry) {
+    return entry.second.is_counter || *a.at(entry.first) == *b.at(entry.first);
+  });
 }
 
 void Variables::load(const SavedVariables& saved) const {

@@ -32,6 +32,7 @@ class Variables {
 
   SavedVariables save() const;
   void save_counters(SavedVariables& into) const;
+  bool differ_only_in_counters(const SavedVariables& a, const SavedVariables& b) const;
   void load(const SavedVariables& saved) const;
 
  private:
