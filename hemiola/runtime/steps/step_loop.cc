@@ -22,11 +22,10 @@ std::optional<uint64_t> StepLoop::first(const void* handle, uint64_t count,
   ++loops_;
   if (position_.target() && !continue_from_target()) return std::nullopt;
   if (joins) boundaries_.pause();
-  // The program may have changed its model since the last loop, and the scheme must know that.
-  pause_is_due_ = model_.is_local() && !joins;
   open_ = handle;
   mark();
-  return begin_step();
+  // The program may have changed its model since the last loop, and the scheme must know that.
+  return begin_step(model_.is_local() && !joins);
 }
 
 bool StepLoop::continue_from_target() {
@@ -85,9 +84,8 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
   };
   if (has_stepped) slot_.try_once(attempt, [this] { boundaries_.save_alone(); });
   // The program expects the averaged model after a loop of local steps.
-  pause_is_due_ = (has_stepped && model_.last_step().pause) ||
-                  (model_.is_local() && (has_averaged || loop_.step == loop_.count));
-  return begin_step();
+  return begin_step((has_stepped && model_.last_step().pause) ||
+                    (model_.is_local() && (has_averaged || loop_.step == loop_.count)));
 }
 
 void StepLoop::mark() {
@@ -95,8 +93,8 @@ void StepLoop::mark() {
   boundaries_.mark(loop_);
 }
 
-std::optional<uint64_t> StepLoop::begin_step() {
-  if (pause_is_due_ || boundaries_.checkpoint_is_requested()) pause();
+std::optional<uint64_t> StepLoop::begin_step(bool pause_is_due) {
+  if (pause_is_due || boundaries_.checkpoint_is_requested()) pause();
   if (loop_.step >= loop_.count) return end(false), std::nullopt;
   switch_to_local_steps_if_due();
   first_pass_of_iteration_ = position_.pass();
@@ -119,7 +117,8 @@ void StepLoop::end(bool by_break) {
   mark();
   if (position_.epoch() || !has_trained) return boundaries_.pass_end_of_loop();
   const bool has_boundaries = position_.here().loop.has_value();
-  by_break&& has_boundaries ? boundaries_.leave_loop() : boundaries_.end_loop(has_boundaries);
+  if (by_break && has_boundaries) return boundaries_.leave_loop();
+  boundaries_.end_loop(has_boundaries);
 }
 
 void StepLoop::leave(const void* handle) {

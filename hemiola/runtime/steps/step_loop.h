@@ -41,7 +41,7 @@ class StepLoop {
  private:
   // For a process on its way. Returns false if the job has finished this loop.
   bool continue_from_target();
-  std::optional<uint64_t> begin_step();
+  std::optional<uint64_t> begin_step(bool pause_is_due);
   void mark();
   void pause();
   void end(bool by_break);
@@ -63,7 +63,6 @@ class StepLoop {
   Position::InnerLoop loop_;
   uint64_t steps_before_iteration_ = 0;
   uint32_t first_pass_of_iteration_ = 0;
-  bool pause_is_due_ = false;
 };
 
 }  // namespace hemiola::runtime
