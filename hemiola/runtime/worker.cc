@@ -31,7 +31,6 @@ void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
   MeteredWorker::Port port(driver_port, meter);
   WorkerGeneration generation(port, node, declared, position, meter);
   try {
-    generation.after_step = [](size_t) {};
     generation.begin();
     pass.begin_generation(generation);
     if (RunReport* report = generation.report()) report->begin_generation(generation);

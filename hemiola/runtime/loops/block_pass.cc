@@ -72,14 +72,12 @@ void BlockPass::open_client(WorkerGeneration& generation) {
   const uint32_t loop = evaluates && loops_ > 0 ? loops_ - 1 : loops_;
   const bool continues = generation.blocks.is_open(position_.pass());  // after a pause
   const uint64_t seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0));
+  const uint32_t look_ahead = rotates ? 2U : options_.plan.looks_ahead ? 1U : 0U;
   generation.blocks.open({.number = position_.pass(),
                           .plan = plan_for(generation),
                           .seed = seed,
                           .fixed = config_.sync.strict,
-                          .look_ahead = evaluates                   ? 0U
-                                        : rotates                   ? 2U
-                                        : options_.plan.looks_ahead ? 1U
-                                                                    : 0U,
+                          .look_ahead = evaluates ? 0U : look_ahead,
                           .always_requests_ahead = evaluates || rotates,
                           .batches = !evaluates && !uses_stamps(),
                           .one_at_a_time = uses_stamps(),

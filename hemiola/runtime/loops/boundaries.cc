@@ -62,7 +62,10 @@ void Boundaries::mark(Position::Epoch epoch) {
 }
 
 void Boundaries::mark(Position::InnerLoop loop) {
-  if (!position_.obstacle().empty()) return void(steps_at_mark_ = 0);
+  if (!position_.obstacle().empty()) {
+    steps_at_mark_ = 0;
+    return;
+  }
   position_.mark_loop(std::move(loop));
   after_mark();
 }

@@ -73,9 +73,11 @@ std::optional<int> EpochLoop::next() {
       throw position_.deviation("lacks a loop of " + target->loop->arguments);
     boundaries_.arrive_between_epochs();
   }
-  operations_.ensure_updates_applied({.name = "the end of the epoch", .before_end = [this] {
-                                        end_epoch(false), boundaries_.save_alone();
-                                      }});
+  const auto save_epoch = [this] {
+    end_epoch(false);
+    boundaries_.save_alone();
+  };
+  operations_.ensure_updates_applied({.name = "the end of the epoch", .before_end = save_epoch});
   end_epoch(false);
   report(true);
   current() ? boundaries_.pause_between_epochs() : boundaries_.end_loop(true);

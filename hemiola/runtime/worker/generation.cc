@@ -166,8 +166,9 @@ std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> value
   reduce_.blocks_withheld = false;
   reduce_.done.clear();
   closed_last_pass = std::exchange(reduce_.closes, std::nullopt).has_value();
-  if (closed_last_pass) start_of_pass.reset();
-  return closed_last_pass ? std::optional(std::move(reduce_.totals)) : std::nullopt;
+  if (!closed_last_pass) return std::nullopt;
+  start_of_pass.reset();
+  return std::move(reduce_.totals);
 }
 
 WorkerTotals WorkerGeneration::totals() {

@@ -133,7 +133,7 @@ class WorkerGeneration {
   WorkerPort& port;
   NodeGeneration& node;
   MeteredWorker& meter;
-  std::function<void(size_t examples)> after_step;  // `state` calls it
+  std::function<void(size_t examples)> after_step = [](size_t) {};  // `state` calls it
   const std::unique_ptr<SharedState> state;
   StepCostInjector cost_injector;  // for micro-batches; `state` has its own
   Duration idle, evaluating;
