@@ -31,8 +31,8 @@ struct FetchState : StepCall {
   std::optional<Snapshot> snapshot;  // out
 };
 
-// Announces the program's position (meeting.h). Unless the answer is `proceed`, the program follows
-// it and repeats the call, which does not send the position again.
+// Announces the step or operation (meeting.h). Unless the answer is `proceed`, the program follows
+// it and repeats the call, which does not announce it again.
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,
@@ -52,7 +52,7 @@ struct Arrive : StepCall {
 struct GiveState : StepCall {
   GiveState() : StepCall(Op::give_state) {}
   std::vector<std::span<const std::byte>> parts;
-  std::string note;  // encodes the point in the training loop at which the state was saved
+  std::string note;  // see runtime/steps/state_note.h
 };
 
 // Waits for a micro-batch of `step` to compute, or for the commit of that step.

@@ -7,7 +7,6 @@
 
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "hemiola/average/state_machine.h"
 #include "hemiola/cluster/progress_log.h"

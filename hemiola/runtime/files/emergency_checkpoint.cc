@@ -10,7 +10,6 @@
 #include <thread>
 #include <utility>
 
-#include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/survivor_rows.h"

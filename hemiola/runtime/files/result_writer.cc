@@ -10,7 +10,6 @@
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/loops/local_parts.h"
 #include "hemiola/runtime/node/memory_limit.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/model_saver.h"
 
 namespace hemiola::runtime {

@@ -3,8 +3,8 @@
 // does.
 #pragma once
 
+#include <algorithm>
 #include <optional>
-#include <vector>
 
 #include "hemiola/runtime/files/checkpoint_writer.h"
 #include "hemiola/runtime/loops/progress_display.h"

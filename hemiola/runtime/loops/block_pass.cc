@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/loops/held_blocks.h"
 

@@ -1,7 +1,6 @@
 // One worker's way through the pass of a loop over blocks, across pauses and membership changes.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>

@@ -8,6 +8,7 @@
 
 #include <exception>
 #include <functional>
+#include <set>
 #include <string>
 
 #include "hemiola/runtime/files/result_writer.h"
