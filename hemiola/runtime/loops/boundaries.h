@@ -63,6 +63,7 @@ class Boundaries {
   // from an exception before. The model is set aside until then. `on_settled` precedes the
   // checkpoint.
   void leave_loop(std::function<void()> on_settled = {}) noexcept;
+  void settle();
   bool is_break() const;  // false if a loop that is left now is known to end with a failure
   // For a loop in an epoch, or one that has not trained.
   void pass_end_of_loop();
@@ -78,7 +79,6 @@ class Boundaries {
  private:
   void arrive(bool continues_loop);
   void after_mark();
-  void settle();
   void admit(WorkerGeneration& generation);
   void warn_of_obstacle();
   void note_end_of_training(bool by_break);

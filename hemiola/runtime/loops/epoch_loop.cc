@@ -96,9 +96,9 @@ void EpochLoop::leave() {
 }
 
 void EpochLoop::log(const std::vector<Metric>& metrics) {
+  boundaries_.settle();
   const auto all = records_.all();
   if (position_.here().epoch && !all.empty()) return records_.log(metrics);
-  slot_.start();
   records_.begin(all.empty() ? 0 : all.back().elapsed);
   records_.log(metrics);
   records_.end(position_.seconds());

@@ -202,8 +202,29 @@ TEST(EpochLoop, An_endless_loop_that_tests_for_its_end_first_skips_no_epoch_when
         table.push({0}, {1});
         run.step();
       }
+      run.log({{"after", 1}});
+      run.barrier();
+      for (const EpochRecord& record : run.history()) {
+        EXPECT_EQ(record.metrics.size(), static_cast<int>(record.epoch) == iterations ? 1u : 0u);
+      }
     });
     EXPECT_EQ(saved_values(folder, "t").at(0), 2 * iterations);
+  }
+}
+
+TEST(EpochLoop, The_last_epoch_of_an_endless_loop_counts_if_it_has_only_changed_a_variable) {
+  const test::TempFolder folder;
+  for (const int first : {0, 1}) {
+    simulate(first == 0 ? in_folder(folder) : resuming(in_folder(folder)), [&](hemiola::Run& run) {
+      int done = 0;
+      run.state("done", done);
+      for (const int epoch : run.epochs()) {
+        EXPECT_EQ(epoch, first);
+        EXPECT_EQ(done++, first);
+        break;
+      }
+      run.finish();
+    });
   }
 }
 

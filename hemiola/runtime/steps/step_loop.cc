@@ -94,7 +94,7 @@ void StepLoop::mark() {
 }
 
 std::optional<uint64_t> StepLoop::begin_step(bool pause_is_due) {
-  if (pause_is_due || boundaries_.checkpoint_is_requested()) pause();
+  if (pause_is_due || (boundaries_.checkpoint_is_requested() && position_.here().loop)) pause();
   if (loop_.step >= loop_.count) return end(false), std::nullopt;
   switch_to_local_steps_if_due();
   first_pass_of_iteration_ = position_.pass();

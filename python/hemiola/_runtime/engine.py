@@ -23,8 +23,8 @@ USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
 
 # After a `break`, any of these calls may make the engine record the loop as finished.
 _CALLS_THAT_CONFIRM_A_BREAK = frozenset({
-    "barrier", "blocks", "checkpoint", "count_rows", "finish", "next", "once", "owned_keys", "push",
-    "push_tables", "save", "step", "steps", "sum"})
+    "barrier", "blocks", "checkpoint", "count_rows", "finish", "log", "next", "once", "owned_keys",
+    "push", "push_tables", "save", "step", "steps", "sum"})
 
 # Every call must know whether it is in a forked child, and os.getpid() is a system call.
 _this_process = [os.getpid()]
