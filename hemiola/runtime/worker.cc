@@ -132,7 +132,7 @@ bool Worker::try_action(const std::function<void()>& action, DiskWait& wait) {
 }
 
 void Worker::once(const std::function<void()>& action) {
-  collective({"once()"});
+  collective({.name = "once()", .precedes_use_of_model = true});
   if (position.target()) return;
   DiskWait wait(config.cluster.patience);
   for (bool done = false, is_retry = false; !done; is_retry = true) {

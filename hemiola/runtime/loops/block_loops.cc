@@ -61,7 +61,8 @@ bool BlockLoops::open(BlockPass::Options options, const std::string& arguments,
                                  .count = static_cast<uint32_t>(options.plan.blocks.size()),
                                  .examples = options.only_reads ? 0 : options.plan.examples(),
                                  .evaluates = options.purpose == Purpose::evaluation};
-  const Operations::Call call{loop.name, " of " + arguments};
+  const Operations::Call call{
+      .name = loop.name, .arguments = " of " + arguments, .precedes_use_of_model = true};
   if (!position_.target()) {
     meet(call);
   } else if (!position_.is_target_loop(loop.name)) {

@@ -80,12 +80,6 @@ void Boundaries::after_mark() {
   if (writes_checkpoints_ && !program_.exists()) last_boundary.set(position_, records_.all());
 }
 
-void Boundaries::save_alone() {
-  if (write_alone && steps_at_mark_ > 0 && steps_at_mark_ == program_.steps_done()) {
-    std::exchange(write_alone, nullptr)();
-  }
-}
-
 void Boundaries::warn(const std::string& line) {
   if (!warnings_.insert(line).second) return;
   slot_.try_once([&](WorkerGeneration& generation) { generation.warn(line); });
@@ -128,7 +122,7 @@ void Boundaries::pause() {
                        [this](WorkerGeneration& generation) {
                          pause_in_pass(generation, generation.closed_last_pass);
                        },
-                   .before_end = [this] { save_alone(); }});
+                   .before_end = save_alone});
 }
 
 void Boundaries::pause_between_epochs() {
@@ -188,7 +182,7 @@ void Boundaries::end_loop(bool needs_checkpoint) {
         {.name = "the checkpoint after the loop",
          .work =
              [this](WorkerGeneration& generation) { checkpoints_.write_after_loop(generation); },
-         .before_end = [this] { save_alone(); }});
+         .before_end = save_alone});
   }
   pass_end_of_loop();
   note_end_of_training(false);
@@ -217,7 +211,7 @@ void Boundaries::settle() {
   const Break left = *std::exchange(break_, std::nullopt);
   if (left.failure) std::rethrow_exception(left.failure);
   model_.with_replicas_set_aside([&] {
-    operations_.run({.name = "the end of the loop", .before_end = [this] { save_alone(); }});
+    operations_.run({.name = "the end of the loop", .before_end = save_alone});
     if (left.on_settled) left.on_settled();
     end_loop(true);
   });

@@ -72,7 +72,10 @@ class Boundaries {
   // save_alone() calls it. REQUIRES: the model is that of the latest boundary.
   LastBoundary last_boundary;
   std::function<void()> write_alone;
-  void save_alone();
+  const std::function<void()> save_alone = [this] {
+    const bool is_at_mark = steps_at_mark_ > 0 && steps_at_mark_ == program_.steps_done();
+    if (write_alone && is_at_mark) std::exchange(write_alone, nullptr)();
+  };
 
   void warn(const std::string& line);
 

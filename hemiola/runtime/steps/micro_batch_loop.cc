@@ -28,7 +28,7 @@ void MicroBatchLoop::take_share() {
     call_steps(generation, take);
     local_.begin(take);
   };
-  slot_.until_done(attempt, save_before_end_);
+  slot_.until_done(attempt, boundaries_.save_alone);
 }
 
 bool MicroBatchLoop::meet(WorkerGeneration& generation) {
@@ -62,7 +62,7 @@ void MicroBatchLoop::next_exact() {
     computing_ = next.assignment->index;
     upcoming_ = std::move(next.assignment->upcoming);
   };
-  slot_.until_done(attempt, save_before_end_);
+  slot_.until_done(attempt, boundaries_.save_alone);
 }
 
 void MicroBatchLoop::require_valid(const Contribution& contribution) const {
@@ -92,7 +92,7 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
     local_.add(contribution);
     slot_.try_once(
         [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },
-        save_before_end_);
+        boundaries_.save_alone);
     return true;
   }
   bool is_charged = false, is_added = false;
@@ -109,7 +109,7 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
     is_added = true;
     call_steps(generation, report);
   };
-  slot_.until_done(attempt, save_before_end_);
+  slot_.until_done(attempt, boundaries_.save_alone);
   return is_added;
 }
 

@@ -40,7 +40,6 @@ class MicroBatchLoop {
   LocalSteps& local_;
   Boundaries& boundaries_;
   MeteredWorker& meter_;
-  const std::function<void()> save_before_end_ = [this] { boundaries_.save_alone(); };
   std::optional<uint32_t> computing_;  // it awaits its contribute()
   std::vector<UpcomingMicroBatch> upcoming_;
 };

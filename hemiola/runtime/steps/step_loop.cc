@@ -82,7 +82,7 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
     if (const auto examples = local_.take_trained_examples(); examples && !has_averaged)
       replicas_.step(generation, *examples);
   };
-  if (has_stepped) slot_.try_once(attempt, [this] { boundaries_.save_alone(); });
+  if (has_stepped) slot_.try_once(attempt, boundaries_.save_alone);
   // The program expects the averaged model after a loop of local steps.
   return begin_step((has_stepped && model_.last_step().pause) ||
                     (model_.is_local() && (has_averaged || loop_.step == loop_.count)));
@@ -102,8 +102,7 @@ std::optional<uint64_t> StepLoop::begin_step(bool pause_is_due) {
 }
 
 void StepLoop::pause() {
-  operations_.run(
-      {.name = "a pause between two steps", .before_end = [this] { boundaries_.save_alone(); }});
+  operations_.run({.name = "a pause between two steps", .before_end = boundaries_.save_alone});
   if (!position_.here().loop) return boundaries_.stop_outside_loop();
   mark();  // with the tally
   if (operations_.wants_pause() && (loop_.step < loop_.count || position_.epoch()))

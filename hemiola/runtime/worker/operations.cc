@@ -105,7 +105,7 @@ std::vector<double> Operations::run(const Call& call) {
   };
   slot_.until_done(attempt, call.before_end);
   if (std::exchange(steps_at_last_call_, program_.steps_done()) != program_.steps_done()) {
-    has_used_model_first_ = call.name == "blocks()" || call.name == "once()";
+    has_used_model_first_ = call.precedes_use_of_model;
   }
   if (call.averages) pass_after_average_ = position_.pass();
   std::vector<double>& sums = totals->reduced;

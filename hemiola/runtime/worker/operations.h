@@ -41,6 +41,7 @@ class Operations {
     std::vector<double> values = {};
     WorkerSlot::Attempt work = {};  // in each attempt, after synchronising; it may change `values`
     bool averages = true;           // the borrowed replicas
+    bool precedes_use_of_model = false;
     std::function<void()> before_end = {};  // if the job ends meanwhile
   };
   // Returns the sums of the workers' `values`.
