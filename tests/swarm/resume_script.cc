@@ -252,7 +252,7 @@ class ScriptRun {
       float low = cell < done, high = cell < untouched;
       if (!is_exact && !is_edited(cell)) {
         // A failure may lose what was not averaged yet, and repeat what was.
-        low *= witness_.workers_killed > 0 ? 0 : 2 * kRounding;
+        low *= witness_.workers_killed > 0 || witness_.may_drop_work ? 0 : 2 * kRounding;
         high *= static_cast<float>(1 + witness_.workers_killed);
       }
       if (value >= low - kRounding && value <= high + kRounding) continue;

@@ -76,6 +76,7 @@ struct Witness {
   std::map<uint32_t, double> sums;  // the last result of sum() at each cell
   std::set<uint32_t> saved;         // cells whose training must be in the checkpoint
   int workers_killed = 0;           // at most
+  bool may_drop_work = false;       // DiLoCo does, of a worker whose step outlasts a whole round
   int most_epochs = 0;              // of any run
 
   struct CurrentRun {
