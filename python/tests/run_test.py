@@ -3,6 +3,7 @@
 import collections
 import json
 import math
+import os
 import signal
 from pathlib import Path
 
@@ -68,6 +69,18 @@ def test_a_break_is_noticed_at_once_although_a_variable_refers_to_the_epochs():
                 break
             weights *= 10
         assert weights == 10
+
+
+@pytest.mark.parametrize("wrap", [iter, enumerate, lambda loop: (epoch for epoch in loop)])
+@pytest.mark.parametrize("breaks", [True, False])
+def test_a_failure_after_a_break_leaves_a_checkpoint_and_one_in_the_loop_does_not(wrap, breaks):
+    with pytest.raises(OSError), hemiola.join(folder="run", quiet=True) as run:
+        for _ in wrap(run.epochs(3)):
+            if breaks:
+                break
+            os.stat("missing")
+        os.stat("missing")
+    assert len(list(Path("run").glob("checkpoints/*/manifest.json"))) == breaks
 
 
 def test_a_callback_that_fails_at_a_break_is_raised_by_the_next_call_and_nothing_is_stored():

@@ -110,6 +110,7 @@ class Engine:
         self._history: list[dict[str, float]] = []  # close() saves this and `_folder`
         self._folder = ""
         self._ending: BaseException | None = None
+        self._errors_at_break: list[Exception] = []
         # For the loops that are open, and for those that have just been left early: the exception
         # that was already being handled when the loop began, by the number of the loop.
         self._open_loops: dict[int, BaseException | None] = {}
@@ -160,6 +161,8 @@ class Engine:
         if self._left_loops and method in _CALLS_THAT_CONFIRM_A_BREAK:
             self._confirm_break()
         try:
+            if self._errors_at_break:
+                raise self._errors_at_break.pop()
             return getattr(worker, method)(*arguments)
         except BaseException as error:
             if worker.callback_failed():  # the exception has interrupted an engine operation
@@ -185,6 +188,15 @@ class Engine:
             del self._open_loops[number]
             if self._worker and self.is_open:
                 self._worker.leave(number)
+
+    def settle_break(self) -> None:
+        """Writes the checkpoint of a certain `break`. A closing generator cannot raise."""
+        self._left_loops.clear()
+        try:
+            if self._worker and self.is_open:
+                self._worker.log([])
+        except Exception as error:
+            self._errors_at_break.append(error)
 
     def _confirm_break(self) -> None:
         """Fails this node if an exception has left a loop, which a generator takes for a break."""

@@ -26,6 +26,7 @@ from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, state as _state
 from .declarations import RowOptimizer
 from .engine import Engine, describe, is_normal_end
+from .epochs import Epochs
 from .exact_steps import AveragedValues, ExactSteps, find_non_finite_array
 from .table import (KeySampler, Table, declare_replica, number_of, prefetch_tables, pull_tables,
                     push_tables)
@@ -69,19 +70,6 @@ def setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[st
         return [settings] if isinstance(settings, str) else list(settings or ())
     return [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
             for key, value in settings.items()]
-
-
-class _Epochs:
-    """Only the `for` statement owns the generator, so a `break` closes it at once.
-
-    A generator that a variable or a progress bar refers to would stay open.
-    """
-
-    def __init__(self, generate: Callable[[], Generator[int, None, None]]) -> None:
-        self._generate = generate
-
-    def __iter__(self) -> Generator[int, None, None]:
-        return self._generate()
 
 
 class Run:
@@ -232,7 +220,7 @@ class Run:
         """
         if count is not None:
             count = whole_number(count, "the number of epochs", most=2**31 - 1)
-        return _Epochs(lambda: self._epochs(count))
+        return Epochs(self._engine, self._epochs, count)
 
     def _epochs(self, count: int | None) -> Generator[int, None, None]:
         return self._engine.loop("epochs", count)

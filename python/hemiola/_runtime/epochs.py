@@ -1,0 +1,44 @@
+"""The iterable of Run.epochs()."""
+
+import dis
+import inspect
+import sys
+from collections.abc import Callable, Generator
+from types import FrameType
+
+from .engine import Engine
+
+
+def _is_at_break(frame: FrameType | None) -> bool:
+    """Whether the caller of a generator is dropping its `for` loop's iterator, which cannot raise.
+
+    If this misses a break, the checkpoint merely waits for the script's next call.
+    """
+    while frame and frame.f_code.co_flags & inspect.CO_GENERATOR:  # such as a progress bar's
+        frame = frame.f_back
+    return frame is not None and (
+        dis.opname[frame.f_code.co_code[frame.f_lasti]] in ("POP_TOP", "POP_ITER"))
+
+
+class Epochs:
+    """Only the `for` statement owns the generator, so a `break` closes it at once.
+
+    A generator that a variable or a progress bar refers to would stay open.
+    """
+
+    def __init__(self, engine: Engine, loop: Callable[[int | None], Generator[int, None, None]],
+                 count: int | None) -> None:
+        self._engine, self._loop, self._count = engine, loop, count
+
+    def __len__(self) -> int:
+        if self._count is None:
+            raise TypeError("epochs() without a count has no length")
+        return self._count
+
+    def __iter__(self) -> Generator[int, None, None]:
+        try:
+            yield from self._loop(self._count)
+        except GeneratorExit:
+            if _is_at_break(sys._getframe()):
+                self._engine.settle_break()
+            raise
