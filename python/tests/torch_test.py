@@ -605,3 +605,11 @@ def test_save_refuses_values_that_are_not_finite_except_for_masks(join, name, va
     with suppress(hemiola.Error):
         run.save("model.safetensors")
     assert os.path.exists("model.safetensors") == is_saved
+
+
+def test_a_loader_is_refused_for_an_evaluation_but_not_for_training_in_eval_mode(join):
+    model, data = nn.Linear(2, 1).eval(), torch.ones(4, 2)
+    run = join(model)
+    whole_batch(run, data, 2, lambda _, x: model(x).sum().backward())
+    with pytest.raises(hemiola.Error, match="shard"):
+        whole_batch(run, data, 2, lambda _, x: model(x))

@@ -83,5 +83,7 @@ class ExactStep(Step):
                                    self._weight, self._values)
         stepper.commit()
         _, self.total_weight, means = stepper.engine.totals()
+        if self.index == 0 and self.total_weight > 0:
+            stepper.refuse_evaluation()
         self.means = tuple(means)
         self._random_state.advance()

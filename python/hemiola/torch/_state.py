@@ -42,6 +42,7 @@ class TrainingState:
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any]) -> None:
+        self.model = model
         self.parameters = Parameters(model, optimizers)
         self.buffers = Buffers(model)
         self.buffers_at_join = BuffersAtJoin(model)

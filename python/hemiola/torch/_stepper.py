@@ -97,6 +97,13 @@ class Stepper:
         self._gradients.assign(result)
         self._state.buffers.apply(lambda number: result(first_buffer + number))
 
+    def refuse_evaluation(self) -> None:
+        """Steps count as training, and a checkpoint between them would save swapped weights."""
+        model = self._state.model
+        if not model.training and all(parameter.grad is None for parameter in model.parameters()):
+            raise Error("this pass over run.loader() is in eval mode and has no gradients, but a "
+                        "loader is only for training; evaluate with run.mean() over run.shard()")
+
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
         self._remove_hooks()

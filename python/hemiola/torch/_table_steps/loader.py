@@ -14,6 +14,7 @@ from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
 import numpy as np
+import torch
 
 from ..._base.errors import error_with_code
 from ..._core import Error
@@ -105,7 +106,8 @@ class TableLoader(Loader):
         examples = min(len(self.dataset), len(self) * self.batch_size)
         per_block = min(max(len(self) // _TARGET_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
         data = _TablePass(self, derive_key(training.seed, progress.passes_before))
-        blocks = run.blocks(examples, per_block * self.batch_size, data=self._describe_batches())
+        blocks = run.blocks(examples, per_block * self.batch_size, data=self._describe_batches(),
+                            evaluates=not torch.is_grad_enabled())
         with closing(data), closing(blocks), _naming_divergence(run):
             for block in blocks:
                 first = block.start // self.batch_size
