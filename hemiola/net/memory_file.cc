@@ -56,6 +56,7 @@ std::shared_ptr<std::byte[]> MemoryFile::allocate(size_t bytes) {
   if (::getrlimit(RLIMIT_FSIZE, &limit) != 0 || bytes > limit.rlim_cur) return nullptr;
   Fd file(::memfd_create("hemiola", MFD_CLOEXEC));
   if (!file || ::ftruncate(file.get(), static_cast<off_t>(bytes)) != 0) return nullptr;
+  if (::fchmod(file.get(), S_IRUSR) != 0) return nullptr;
   auto segment = map_shared(file, bytes, PROT_READ | PROT_WRITE);
   if (!segment) return nullptr;
   address_ = {.machine = identity_of_machine(),
