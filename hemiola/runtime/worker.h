@@ -73,7 +73,7 @@ class Worker {
   Boundaries boundaries{slot,    meter,      position,    records, model,
                         program, operations, checkpoints, results};
 
-  EpochLoop epochs{slot, position, records, program, operations, results, boundaries};
+  EpochLoop epochs{declared, slot, position, records, program, operations, results, boundaries};
   BlockPass pass{config,     declared,    variables,  position, model,
                  operations, checkpoints, boundaries, display};
   BlockLoops blocks{config, declared, slot, position, records, model, operations, boundaries, pass};

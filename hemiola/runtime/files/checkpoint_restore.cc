@@ -27,14 +27,15 @@ std::string counted(uint64_t n, const std::string& what) {
 void require_position(const Manifest& manifest, const std::string& path) {
   if (!manifest.progress_log->position().empty()) return;
   const std::string& own_file = manifest.program_file.name;
-  throw Error(fmt::format("{} was written by Hemiola 0.2, whose checkpoints cannot be resumed; "
-                          "finish the run with that version, or {}",
-                          path,
-                          own_file.empty()
-                              ? "stop it there and start from its model with --resume RUN/model"
-                              : "load the weights in its " + own_file +
-                                    " before join() and start a new run"),
-              ErrorCode::incompatible);
+  throw Error(
+      fmt::format(
+          "{} was written by Hemiola 0.2, whose checkpoints cannot be resumed; "
+          "finish the run with that version, or {}",
+          path,
+          own_file.empty()
+              ? "stop it there and start a new run from its model with --resume RUN/model"
+              : "load the weights in its " + own_file + " before join() and start a new run"),
+      ErrorCode::incompatible);
 }
 
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
@@ -46,7 +47,8 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
       decode_state_note(stored->note).model_digest == declared.digest_of_exact_model()) {
     return;
   }
-  throw Error(fmt::format("{} was written for another model, optimizer or seed; resume with the "
+  throw Error(fmt::format("{} was written for another model, optimizer or seed, or other objects "
+                          "in state=; resume with the "
                           "program that wrote it, or start a new run",
                           path),
               ErrorCode::incompatible);

@@ -42,8 +42,14 @@ void EpochLoop::continue_from_target(uint32_t count) {
     return boundaries_.pause();
   }
   if (records_.is_open()) records_.drop_last(is_mid_epoch);
-  begin_epoch(saved.index, count,
-              saved.has_ended && saved.count == count && count != Run::kEndless);
+  const bool stays_ended = saved.has_ended && saved.count == count && count != Run::kEndless;
+  if (stays_ended && saved.index < count && !declared_.description().stops_early) {
+    boundaries_.warn(
+        fmt::format("nothing is trained, because the script left its loop in epoch {} of {}; to "
+                    "continue, resume with another number of epochs",
+                    saved.index, count));
+  }
+  begin_epoch(saved.index, count, stays_ended);
 }
 
 void EpochLoop::begin_epoch(uint32_t index, uint32_t count, bool has_left) {
@@ -97,6 +103,7 @@ void EpochLoop::leave() {
 
 void EpochLoop::log(const std::vector<Metric>& metrics) {
   boundaries_.settle();
+  if (metrics.empty()) return;
   const auto all = records_.all();
   if (position_.here().epoch && !all.empty()) return records_.log(metrics);
   records_.begin(all.empty() ? 0 : all.back().elapsed);

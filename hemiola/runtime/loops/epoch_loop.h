@@ -10,10 +10,11 @@ namespace hemiola::runtime {
 
 class EpochLoop {
  public:
-  EpochLoop(WorkerSlot& slot, PositionTracker& position, EpochRecords& records,
-            const ProgramModel& program, Operations& operations, ResultWriter& results,
-            Boundaries& boundaries)
-      : slot_(slot),
+  EpochLoop(const Declarations& declared, WorkerSlot& slot, PositionTracker& position,
+            EpochRecords& records, const ProgramModel& program, Operations& operations,
+            ResultWriter& results, Boundaries& boundaries)
+      : declared_(declared),
+        slot_(slot),
         position_(position),
         records_(records),
         program_(program),
@@ -34,6 +35,7 @@ class EpochLoop {
   void report(bool announces_last);
   uint64_t work_done() const { return operations_.passes_with_changes() + program_.steps_done(); }
 
+  const Declarations& declared_;
   WorkerSlot& slot_;
   PositionTracker& position_;
   EpochRecords& records_;

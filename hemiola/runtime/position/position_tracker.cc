@@ -91,7 +91,8 @@ bool PositionTracker::is_target_loop(const std::string& name) {
 }
 
 std::vector<double> PositionTracker::recall(const std::string& name) {
-  if (results_left(name) == 0) throw deviation("has an additional " + name);
+  if (results_left(name) == 0)
+    throw deviation("has an additional evaluation, loop or sum: " + name);
   return *results_of(*target_)[name][recalled_[name]++];
 }
 

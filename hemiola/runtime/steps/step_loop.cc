@@ -20,6 +20,12 @@ std::optional<uint64_t> StepLoop::first(const void* handle, uint64_t count,
            .count = static_cast<uint32_t>(count)};
   const bool joins = position_.target() && position_.joins();
   ++loops_;
+  if (!position_.here().epoch && model_.steps_done() > 0) {
+    boundaries_.warn(
+        "this script makes several passes without epochs(), so a process that joins or resumes "
+        "runs the code between them again, with the untrained model; write the outer loop with "
+        "epochs()");
+  }
   if (position_.target() && !continue_from_target()) return std::nullopt;
   if (joins) boundaries_.pause();
   open_ = handle;
