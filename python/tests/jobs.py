@@ -28,14 +28,23 @@ def events_in(path, kind, **fields):
     return [event for event in map(json.loads, lines) if wanted <= event.items()]
 
 
+def _processes_that_asked_to_join(events_file):
+    admitted, waiting = 0, set()  # a process that waits asks each new leader again
+    for event in events_in(events_file, "log"):
+        if event["text"].endswith("asks to join"):
+            waiting.add(event["text"])
+        elif "joined: continuing" in event["text"]:
+            admitted, waiting = admitted + len(waiting), set()
+    return admitted + len(waiting)
+
+
 def wait_for_join_requests(count):
     """Lets a node wait until so many processes have asked to join. It needs the option --verbose.
 
     Waiting until they have joined would keep the job from reaching the boundary that admits them.
     """
     end = time.monotonic() + TIMEOUT_S
-    while sum(event["text"].endswith("asks to join") for path in Path().glob("*.jsonl")
-              for event in events_in(path, "log")) < count:
+    while sum(map(_processes_that_asked_to_join, Path().glob("*.jsonl"))) < count:
         assert time.monotonic() < end, "no process has asked to join"
         time.sleep(0.02)
 
