@@ -280,7 +280,8 @@ TEST(Expiry, The_right_rows_expire_when_nodes_fail_during_an_expiry_check_or_rej
 // Each block pushes to keys of its own and to some that stay in use. Blocks may be repeated, so
 // only lower bounds are known for the values.
 TEST(Expiry, In_a_long_stream_of_blocks_the_table_stays_small_and_keeps_the_rows_in_use) {
-  constexpr uint64_t kLoops = 12, kBlocks = 50, kNewKeys = 20;
+  // The last loop comes after any join, whose pause would let more of its rows expire.
+  constexpr uint64_t kLoops = 18, kBlocks = 50, kNewKeys = 20;
   runtime::for_each_kill(
       {"ssp(2)", "async"}, runtime::seeds_each() / 2, 0.5, [&](const Config& config) {
         const bool zero_copy = config.seed % 2 == 0;
