@@ -17,7 +17,7 @@ from records import curves_of, seconds_spent
 
 import hemiola
 from hemiola._frameworks import collectives
-from hemiola.transformers._output import _staging_folder
+from hemiola._base.publish import staging_folder
 
 EXAMPLE = Path(__file__).parents[2] / "examples/pytorch/lora_trainer.py"
 
@@ -145,10 +145,10 @@ def checkpoints(folder):
 
 def test_a_writer_removes_the_files_of_a_failed_writer_but_not_those_of_a_departing_one():
     os.makedirs("output/.incomplete-failed/files")
-    with _staging_folder("output") as departing:
+    with staging_folder("output") as departing:
         (departing / "checkpoint-4").mkdir()
         (departing / "checkpoint-4/weights").touch()
-        with _staging_folder("output") as successor:
+        with staging_folder("output") as successor:
             (successor / "checkpoint-4").mkdir()
         (departing / "checkpoint-4").mkdir(parents=True, exist_ok=True)  # as the tokenizer does
         (departing / "checkpoint-4/tokenizer").touch()

@@ -1,9 +1,12 @@
-"""Writes a file so that it appears completely or not at all."""
+"""Writes files so that they appear completely or not at all."""
 
 import contextlib
+import fcntl
 import glob
 import os
 import secrets
+import shutil
+import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -12,6 +15,8 @@ from .._core import Error
 from .optional import import_optional
 
 _DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
+_STAGING_PREFIX = ".incomplete-"
+_LOCK = "lock"
 
 
 @contextlib.contextmanager
@@ -59,3 +64,40 @@ def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[A
     with open_atomically(path, supersede=True) as file:
         for part in make_parts():
             file.write(part)
+
+
+@contextlib.contextmanager
+def staging_folder(parent: str | os.PathLike) -> Iterator[Path]:
+    """Yields a folder whose entries are moved to `parent` when they are all complete.
+
+    A leader that leaves the job may still be writing when its successor begins. So each writer
+    holds a lock, and removes only the folders of writers that have failed.
+    """
+    os.makedirs(parent, exist_ok=True)
+    for other in Path(parent).glob(f"{_STAGING_PREFIX}*"):
+        if not _is_in_use(other):
+            shutil.rmtree(other, ignore_errors=True)
+    with (tempfile.TemporaryDirectory(prefix=_STAGING_PREFIX, dir=parent) as folder,
+          Path(folder, _LOCK).open("w") as lock):
+        with contextlib.suppress(OSError):  # some file systems have no locks
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        staging = Path(folder, "files")
+        staging.mkdir()
+        yield staging
+        if not Path(folder, _LOCK).exists():
+            raise Error(f"another process has removed {folder} while this one was writing to it; "
+                        "use a file system with locks, and another output_dir for each job")
+        for path in list(staging.iterdir()):
+            target = Path(parent, path.name)
+            if target.is_dir():
+                target.rename(Path(folder, f"{path.name}.old"))
+            path.replace(target)
+
+
+def _is_in_use(folder: Path) -> bool:
+    try:
+        with Path(folder, _LOCK).open("r+") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False

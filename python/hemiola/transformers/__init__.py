@@ -14,7 +14,7 @@ for _package in ("torch", "accelerate", "transformers"):
     import_optional(_package, "hemiola.transformers")
 check_version("transformers", tested=(5, 27))
 
-from ._environment import hide_launcher  # noqa: E402
+from ..torch._environment import hide_launcher  # noqa: E402
 
 hide_launcher()
 

@@ -4,12 +4,9 @@ Trainer and its callbacks write if they are "process zero". Here that is the nod
 recent action of Run.once(), and everything that must not be lost is written within such an action.
 """
 
-import fcntl
 import os
 import shutil
-import tempfile
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -18,50 +15,12 @@ from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
+from .._base.publish import staging_folder
 from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
-_STAGING_PREFIX = ".incomplete-"
-_LOCK = "lock"
-
-
-@contextmanager
-def _staging_folder(parent: str) -> Iterator[Path]:
-    """Yields a folder whose entries are moved to `parent` when they are all complete.
-
-    A leader that leaves the job may still be writing when its successor begins. So each writer
-    holds a lock, and removes only the folders of writers that have failed.
-    """
-    os.makedirs(parent, exist_ok=True)
-    for other in Path(parent).glob(f"{_STAGING_PREFIX}*"):
-        if not _is_in_use(other):
-            shutil.rmtree(other, ignore_errors=True)
-    with (tempfile.TemporaryDirectory(prefix=_STAGING_PREFIX, dir=parent) as folder,
-          Path(folder, _LOCK).open("w") as lock):
-        with suppress(OSError):  # some file systems have no locks
-            fcntl.flock(lock, fcntl.LOCK_EX)
-        staging = Path(folder, "files")
-        staging.mkdir()
-        yield staging
-        if not Path(folder, _LOCK).exists():
-            raise Error(f"another process has removed {folder} while this one was writing to it; "
-                        "use a file system with locks, and another output_dir for each job")
-        for path in list(staging.iterdir()):
-            target = Path(parent, path.name)
-            if target.is_dir():
-                target.rename(Path(folder, f"{path.name}.old"))
-            path.replace(target)
-
-
-def _is_in_use(folder: Path) -> bool:
-    try:
-        with Path(folder, _LOCK).open("r+") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
 
 
 class SingleWriter:
@@ -83,7 +42,7 @@ class SingleWriter:
         target = output_dir or self.args.output_dir
 
         def write() -> None:
-            with _staging_folder(target) as staging:
+            with staging_folder(target) as staging:
                 save(str(staging), _internal_call=True)
 
         self._collectives.once(write)
@@ -151,7 +110,7 @@ class SingleWriter:
                 self.state.best_model_checkpoint = best
 
         def write() -> None:
-            with _staging_folder(output_dir) as staging:
+            with staging_folder(output_dir) as staging:
                 with (patch_attributes(self, _get_output_dir=lambda trial: str(staging)),
                       patch_attributes(self.state, best_model_checkpoint=None)):
                     save(model, trial)

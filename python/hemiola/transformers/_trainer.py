@@ -27,8 +27,8 @@ from .._frameworks import (
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
+from ..torch._environment import launcher_visible
 from ..torch._refusals import state_objects
-from ._environment import launcher_visible
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
 from ._tally import Tally

@@ -1,15 +1,14 @@
 """Hides the launcher's environment variables from Accelerate, and shows them to Hemiola.
 
-Under torchrun or mpirun, TrainingArguments would start a process group, which does not survive a
-failure. The program makes its TrainingArguments before its Trainer, so the variables are hidden as
-soon as hemiola.transformers is imported.
+Under torchrun or mpirun, Accelerate would start a process group, which does not survive a failure.
+TrainingArguments and PartialState already do so, so an adapter hides them when it is imported.
 """
 
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ..torch._devices.choice import local_rank
+from ._devices.choice import local_rank
 
 _NAMES = ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "PMI_SIZE",
           "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")
