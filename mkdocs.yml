@@ -115,7 +115,7 @@ nav:
       - Ray: python/ray.md
       - guides/runs.md
       - Reports: guides/reports.md
-      - Events in Python, TensorBoard and notebooks: python/events.md
+      - Events in Python, trackers and notebooks: python/events.md
       - guides/checkpoints.md
       - Fault tolerance: protocols/survival.md
       - reference/endings.md

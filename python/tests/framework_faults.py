@@ -14,6 +14,7 @@ import signal
 import time
 from pathlib import Path
 
+import tracked
 from jobs import Job, events_in, wait_for_join_requests
 
 # These count local steps. The nodes sum the values that they log after steps 9, 12 and 15.
@@ -70,9 +71,9 @@ def interrupt_job():
 
 
 def run_interrupted_and_resumed(program):
-    assert Job(program, "interrupt", nodes=2).wait() == 130
+    assert Job(program, "interrupt", nodes=2, env=tracked.ENV).wait() == 130
     assert not Path("results").exists()
-    resumed = Job(program, "resume", nodes=1, options=["--resume=auto"])
+    resumed = Job(program, "resume", nodes=1, options=["--resume=auto"], env=tracked.ENV)
     assert resumed.wait() == 0
     assert resumed.events("run_started")[0]["resumed_from"]
     (result,) = notes("results")

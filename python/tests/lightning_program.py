@@ -10,7 +10,7 @@ import torchmetrics
 from framework_faults import interrupt_job, kill_first_at, note
 from jobs import wait_for_join_requests
 from lightning.pytorch.callbacks import EarlyStopping, EMAWeightAveraging, ModelCheckpoint
-from lightning.pytorch.loggers import CSVLogger
+from lightning.pytorch.loggers import CSVLogger, MLFlowLogger, TensorBoardLogger, WandbLogger
 from lightning.pytorch.plugins import TorchCheckpointIO
 from torch.utils.data import DataLoader, TensorDataset
 
@@ -89,9 +89,14 @@ class ShrinkInEachEpoch(pl.Callback):
         next(module.parameters()).data.mul_(0.99)
 
 
-def make_with_average(*callbacks):
+def make_with_average(*callbacks, **options):
     """The final weights of this trainer are a moving average, which only a callback holds."""
-    return make(callbacks=[EMAWeightAveraging(decay=0.5), ShrinkInEachEpoch(), *callbacks])
+    return make(callbacks=[EMAWeightAveraging(decay=0.5), ShrinkInEachEpoch(), *callbacks],
+                **options)
+
+
+def all_loggers():
+    return [CSVLogger("output"), WandbLogger(), MLFlowLogger(), TensorBoardLogger("curves")]
 
 
 def result_of(trainer, module):
@@ -138,10 +143,10 @@ class Interrupt(pl.Callback):
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["interrupt"]:
-        result = result_of(make_with_average(Interrupt()), Classifier())
+        result = result_of(make_with_average(Interrupt(), logger=all_loggers()), Classifier())
     elif sys.argv[1:] == ["resume"]:
         # Interrupt has no state, so the job must resume without that callback.
-        result = result_of(make_with_average(), Classifier())
+        result = result_of(make_with_average(logger=all_loggers()), Classifier())
     else:
         result = result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
                            FailingClassifier())

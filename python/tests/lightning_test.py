@@ -12,6 +12,7 @@ import lightning.pytorch as pl
 import lightning_program as program
 import pytest
 import torch
+import tracked
 from framework_faults import notes, run_with_faults
 from lightning.pytorch.utilities import CombinedLoader, rank_zero_only
 from records import curves_of, seconds_spent
@@ -299,6 +300,8 @@ def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterr
     assert faults.run_interrupted_and_resumed(program.__file__) == alone
     assert checkpoints("output").keys() == checkpoints("alone").keys()
     assert logged("output") == logged("alone")
+    losses = [row["val_loss"] for row in logged("alone") if "val_loss" in row]
+    assert [*tracked.only_run("val_loss").values()] == [losses] * 3
 
 
 class Counter(pl.Callback):

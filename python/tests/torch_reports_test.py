@@ -1,58 +1,13 @@
-"""The records of PyTorch jobs, and the example that writes curves for TensorBoard."""
+"""The records of PyTorch jobs."""
 
 import math
-import runpy
 import time
-from pathlib import Path
 
 import hemiola.torch
 import pytest
 import torch
-from conftest import ROOT
 from jobs import Job, write_script
 from records import curves_of, seconds_spent
-from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
-
-EXAMPLE = ROOT / "examples/pytorch/tensorboard_curves.py"
-
-
-def tensorboard_curve(name):
-    scalars = EventAccumulator("curves").Reload().Scalars(name)
-    return [(scalar.step, scalar.value) for scalar in scalars]
-
-
-def test_the_example_writes_its_curves_for_tensorboard():
-    runpy.run_path(str(EXAMPLE), run_name="__main__")
-    accuracy = tensorboard_curve("accuracy")
-    assert [step for step, _ in accuracy] == [1000, 2000, 3000, 4000, 5000]
-    assert accuracy[-1][1] > 0.9 and tensorboard_curve("running_loss")
-
-
-def test_the_next_leader_continues_the_curves_in_tensorboard():
-    job = Job(write_script(f"""
-        import os, runpy, signal, threading
-        import hemiola
-
-        curves = runpy.run_path("{EXAMPLE}")["TensorBoardCurves"]("curves")
-        has_written_epoch_2 = threading.Event()
-
-        def on_event(event):
-            curves(event)
-            if event["event"] == "epoch_finished" and event["epoch"] == 2:
-                has_written_epoch_2.set()
-
-        run = hemiola.join(on_event=on_event)
-        for epoch in run.epochs(4):
-            run.barrier()
-            if epoch == 2 and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0":
-                has_written_epoch_2.wait()
-                os.kill(os.getpid(), signal.SIGKILL)
-            run.barrier()
-            run.log(score=10 * epoch)
-        """), nodes=2, options=["--min-nodes", "1"])
-    assert job.wait() == 0
-    assert sorted(tensorboard_curve("score")) == [(1000, 0), (2000, 10), (3000, 20), (4000, 30)]
-    assert len(list(Path("curves").iterdir())) >= 2
 
 
 @pytest.mark.parametrize("kind", ["exact", "diloco", "embeddings"])

@@ -30,6 +30,7 @@ from .epochs import Epochs
 from .exact_steps import AveragedValues, ExactSteps, find_non_finite_array
 from .table import (KeySampler, Table, declare_replica, number_of, prefetch_tables, pull_tables,
                     push_tables)
+from .trackers import Tracker
 
 Stateful = TypeVar("Stateful")
 
@@ -108,6 +109,7 @@ class Run:
         self._has_tables = False
         # Kept for describe(), because each call replaces the engine's whole description.
         self._facts: Mapping[str, float] = {}
+        self._trackers: list[Tracker] = []
         self._result: Result | None = None
         self._was_leader = False
         _exit.end_with_script(self._end)
@@ -416,6 +418,8 @@ class Run:
                 raise
             self._engine.close()
             self._result = result
+            for tracker in self._trackers:
+                tracker.close()
         return self._result
 
     # State and reports
@@ -442,15 +446,36 @@ class Run:
         The name `loss` sets the epoch's training loss. After the last epoch it adds to the run's
         result, and in a script without epochs() each call makes a record of its own.
         """
-        self._engine.call("log", [(name, _means.number(value)) for name, value in metrics.items()])
+        self._report("log", metrics)
 
     def plot(self, /, **metrics: SupportsFloat) -> None:
         """Adds points to the learning curves in the run's report, for example after every step.
 
         Unlike log(), it changes neither the history nor the result. Only the leader's values count.
         """
-        points = [(name, _means.number(value)) for name, value in metrics.items()]
-        self._engine.call("plot", points)
+        self._report("plot", metrics)
+
+    def track(self, tracker: str, /, **options: Any) -> None:
+        """Also sends the values of log() and plot() to "wandb", "mlflow" or "tensorboard".
+
+        All workers call this after their declarations and before the loop. The job has one run
+        there, whichever node leads and through resumes. `options` are the arguments of
+        wandb.init(), mlflow.start_run() or PyTorch's SummaryWriter().
+        """
+        new = Tracker(tracker, options)
+        # PyTorch's once() would advance the random state, and so change the training.
+        new.start(lambda function: Run.once(self, function), self.sum)
+        self._trackers.append(new)
+
+    def _report(self, method: str, metrics: Mapping[str, SupportsFloat]) -> None:
+        numbers = {name: _means.number(value) for name, value in metrics.items()}
+        self._engine.call(method, list(numbers.items()))
+        if self._trackers and self._has_state and self.is_leader:
+            for tracker in self._trackers:
+                tracker.write(numbers, self._tracker_step())
+
+    def _tracker_step(self) -> int:
+        return len(self.history)
 
     @property
     def history(self) -> list[dict[str, float]]:

@@ -10,13 +10,18 @@ from typing import Any
 
 import lightning.pytorch as pl
 from lightning.pytorch.callbacks import ModelCheckpoint
-from lightning.pytorch.loggers import CSVLogger, TensorBoardLogger
+from lightning.pytorch.loggers import CSVLogger, MLFlowLogger, TensorBoardLogger, WandbLogger
 from lightning.pytorch.loggers.csv_logs import ExperimentWriter
 from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.utilities import rank_zero_only
 
 from .._frameworks import pair_with_saved, save_each
 from .._frameworks.collectives import Collectives
+from .._runtime import trackers
+
+# Where each logger keeps its `version`, which is a folder's number or the id of a run.
+_VERSION_FIELDS = {CSVLogger: "_version", TensorBoardLogger: "_version", WandbLogger: "_id",
+                   MLFlowLogger: "_run_id"}
 
 
 def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
@@ -25,6 +30,16 @@ def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
         for logger in trainer.loggers:
             if isinstance(logger, CSVLogger) and trainer.global_step > 0:
                 _continue_csv_file(logger)
+            elif isinstance(logger, WandbLogger) and logger._id:
+                logger._experiment, logger._wandb_init["id"] = None, logger._id
+                with trackers.continuing({"wandb": logger._id}):
+                    _version_of(logger)
+
+
+def _version_of(logger: Any) -> int | str:
+    if isinstance(logger, WandbLogger):
+        return logger.experiment.id  # starts the run
+    return logger.version
 
 
 def _continue_csv_file(logger: CSVLogger) -> None:
@@ -43,16 +58,17 @@ class _AppendingWriter(ExperimentWriter):
 
 
 def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
-    """After join(), makes all nodes use the leader's folders, and only one node write the logs."""
+    """After join(), makes all nodes use the leader's folders and runs, and only one write."""
     # Each process has chosen its own folder version_N at its start.
-    loggers = [logger for logger in trainer.loggers
-               if isinstance(logger, (CSVLogger, TensorBoardLogger))]
+    loggers = [logger for logger in trainer.loggers if isinstance(logger, tuple(_VERSION_FIELDS))]
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
     versions, folders = collectives.from_leader(lambda: (
-        save_each(loggers, lambda logger: logger.version),
+        save_each(loggers, _version_of),
         save_each(savers, lambda saver: str(saver.dirpath))))
     for logger, version in pair_with_saved(loggers, versions):
-        logger._version = version
+        for kind, field in _VERSION_FIELDS.items():
+            if isinstance(logger, kind):
+                setattr(logger, field, version)
     for saver, folder in pair_with_saved(savers, folders):
         saver.dirpath = folder
     if trainer.loggers and trainer.enable_autolog_hparams:

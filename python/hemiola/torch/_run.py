@@ -95,5 +95,8 @@ class Run(_run.Run, abc.ABC):
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         """Implements loader()."""
 
+    def _tracker_step(self) -> int:
+        return self.steps_done
+
     def _model_file(self) -> Sequence[Any]:
         return model_file_parts(self.model)

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from transformers.integrations import MLflowCallback, TensorBoardCallback
 from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
@@ -19,13 +20,19 @@ from .._base.publish import staging_folder
 from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
+from .._runtime import trackers
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
 
 
+def _is_integration(callback: Any) -> bool:
+    return any(base.__module__.startswith("transformers.integrations")
+               for base in type(callback).__mro__)
+
+
 class SingleWriter:
     _collectives: Collectives | None = None  # None before train(), when the process is alone
-    _callbacks_started = False  # whether they have received on_train_begin
+    _tracker_runs: dict[str, str] | None = None  # their ids, after on_train_begin
 
     def is_world_process_zero(self) -> bool:
         """Whether this node writes the files at present."""
@@ -75,7 +82,9 @@ class SingleWriter:
                 return control
             result = (collectives.on_every_node(call, needs_model=event != "on_log")
                       if event in _WRITING_EVENTS else call())
-            self._callbacks_started = True
+            if event == "on_train_begin":
+                self._tracker_runs = {}  # if the leader fails now, the next one starts new runs
+                self._tracker_runs = collectives.from_leader(self._keep_tracker_runs)
             return result
 
         self.callback_handler.call_event = dispatch
@@ -86,16 +95,31 @@ class SingleWriter:
 
     def _on_writer_change(self, is_writer: bool) -> None:
         self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
-        if not (is_writer and self._callbacks_started):
+        if not is_writer or self._tracker_runs is None:
             return
         # The progress bar and the integrations were initialized while this node was not the writer,
         # so they are silent. Initialize them again.
+        with trackers.continuing(self._tracker_runs):
+            for callback in self.callback_handler.callbacks:
+                if isinstance(callback, TensorBoardCallback):
+                    callback.logging_dir = self._tracker_runs.get("tensorboard",
+                                                                  callback.logging_dir)
+                if _is_integration(callback) or (isinstance(callback, ProgressCallback)
+                                                 and self.is_in_train):
+                    callback._initialized = False
+                    callback.on_train_begin(self.args, self.state, self.control, model=self.model,
+                                            processing_class=self.processing_class)
+        self._keep_tracker_runs()
+
+    def _keep_tracker_runs(self) -> dict[str, str]:
+        """Returns the ids of the writer's runs, and keeps them open until the script ends."""
+        ids = trackers.open_runs()
         for callback in self.callback_handler.callbacks:
-            if (type(callback).__module__.startswith("transformers.integrations")
-                    or (isinstance(callback, ProgressCallback) and self.is_in_train)):
-                callback._initialized = False
-                callback.on_train_begin(self.args, self.state, self.control, model=self.model,
-                                        processing_class=self.processing_class)
+            if isinstance(callback, TensorBoardCallback):
+                ids["tensorboard"] = callback.logging_dir
+            elif isinstance(callback, MLflowCallback):
+                callback._auto_end_run = False  # evaluate() after train() would start another
+        return ids
 
     def _save_checkpoint(self, model: Any, trial: Any) -> None:
         save = super()._save_checkpoint
