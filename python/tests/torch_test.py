@@ -454,7 +454,7 @@ def test_unsupported_arguments_are_rejected_with_an_error_that_names_the_cause(j
         with pytest.raises(hemiola.Error, match=cause):
             join(**arguments)
     run = join(model)
-    for cause, arguments in {"stream": (iter([1]), 1, 1), "0 examples": ([], 1, 1),
+    for cause, arguments in {"__iter__": (1, 1, 1), "0 examples": ([], 1, 1),
                              "DataLoader": (torch.utils.data.DataLoader([1]), 1, 1),
                              "micro_batch_size": ([1], 1, 0)}.items():
         with pytest.raises(hemiola.Error, match=cause):

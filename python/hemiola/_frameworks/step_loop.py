@@ -1,7 +1,8 @@
 """Makes exact or local steps from a framework's DataLoader, whose batches become micro-batches.
 
-Only the DataLoader's sampler is iterated, so any node can load any micro-batch. The whole training
-is one loop of the engine, so a new process learns the job's step before the framework needs it.
+Only the DataLoader's sampler or stream is iterated, so any node can load any micro-batch. The whole
+training is one loop of the engine, so a new process learns the job's step before the framework
+needs it.
 """
 
 import warnings
@@ -14,8 +15,10 @@ import torch
 from .._core import Error
 from .._runtime import state as _state
 from ..torch import Run, Step
+from ..torch._data.samplers import seed_sampler
+from ..torch._data.stream import Batching, Stream, StreamPass, is_stream
 from ..torch._embeddings.modules import embeddings_in
-from ..torch._exact_loader import ExactStep
+from ..torch._exact_loader import MAX_STEPS, ExactStep, warn_of_idle_nodes
 from ..torch._exact_run import ExactRun
 from ..torch._loader import load_examples, note_examples
 from ..torch._prefetch import Prefetcher
@@ -23,13 +26,15 @@ from ..torch._refusals import check_dataset
 from ..torch._seeds import derive_key, seed_generators
 from .collectives import Collectives
 
-_MAX_STEPS = 2**32 - 1  # in one loop of the engine
-
 
 def has_random_access(loader: Any) -> bool:
     return (isinstance(loader, torch.utils.data.DataLoader)
             and not isinstance(loader.dataset, torch.utils.data.IterableDataset)
             and hasattr(loader.batch_sampler, "__len__"))
+
+
+def _has_stream(loader: Any) -> bool:
+    return isinstance(loader, torch.utils.data.DataLoader) and is_stream(loader.dataset)
 
 
 def check_no_embeddings(model: torch.nn.Module) -> None:
@@ -41,7 +46,7 @@ def check_no_embeddings(model: torch.nn.Module) -> None:
 def check_train_loader(loader: Any) -> None:
     if isinstance(loader, torch.utils.data.DataLoader):
         check_dataset(loader.dataset)
-    if not has_random_access(loader):
+    if not (has_random_access(loader) or _has_stream(loader)):
         raise Error(f"the training data is a {type(loader).__name__} without a batch sampler of "
                     "known length, but any node must be able to load any batch; pass a DataLoader "
                     "with a batch_size")
@@ -54,9 +59,19 @@ def check_train_loader(loader: Any) -> None:
 
 def _describe_batches(loader: Any) -> str:
     """What decides the examples of each batch, as far as a DataLoader shows it."""
+    if _has_stream(loader):
+        return f"a stream, batch_size={loader.batch_size}"
     batches = loader.batch_sampler
     return (f"{len(loader.dataset)} examples, batch_size={getattr(batches, 'batch_size', None)}, "
             f"{type(getattr(batches, 'sampler', batches)).__name__}")
+
+
+def _batching_of_stream(loader: Any, batches_per_epoch: float, accumulation: int) -> Batching:
+    """Without a batch_size, each item of the stream is a micro-batch."""
+    size = loader.batch_size or 1
+    collate = loader.collate_fn if loader.batch_size else lambda items: loader.collate_fn(items[0])
+    return Batching(size * accumulation, size, collate, size if loader.drop_last else 1,
+                    size * batches_per_epoch)
 
 
 class Batches:
@@ -65,13 +80,7 @@ class Batches:
     def __init__(self, loader: Any, key: bytes, epoch: int = 0) -> None:
         self.key = key
         self._loader = loader
-        seed_generators(key)
-        part: Any
-        for part in (loader, loader.batch_sampler, getattr(loader.batch_sampler, "sampler", None)):
-            if hasattr(part, "set_epoch"):
-                part.set_epoch(epoch)
-            if isinstance(getattr(part, "generator", None), torch.Generator):
-                part.generator.manual_seed(int.from_bytes(key[:7], "little"))
+        seed_sampler(loader, key, epoch)
         self.indices = list(loader.batch_sampler)
 
     def load(self, number: int) -> Any:
@@ -83,10 +92,10 @@ class Batches:
 class _Epoch:
     """Presents the batches of an epoch as an ExactStep needs them."""
 
-    def __init__(self, batches: Batches, count: int, accumulation: int, num_workers: int) -> None:
+    def __init__(self, batches: Batches, limit: float, accumulation: int, num_workers: int) -> None:
         self.key = batches.key
         self.batches = batches
-        self._count = count
+        self._count = int(min(limit, len(batches.indices)))
         self._accumulation = accumulation
         self._num_workers = num_workers
         self._prefetcher: Prefetcher | None = None
@@ -96,6 +105,9 @@ class _Epoch:
 
     def batch(self, step: int) -> list[Any]:
         return [index for number in self.numbers(step) for index in self.batches.indices[number]]
+
+    def is_last(self, step: int) -> bool:
+        return not self.numbers(step + 1)
 
     def micro_batch(self, step: int, index: int) -> list[Any]:
         return self.batches.indices[self.numbers(step)[index]]
@@ -121,21 +133,24 @@ class _Epoch:
 class StepLoop:
     """The engine's single loop over all training steps, driven by the framework's own loops."""
 
-    def __init__(self, run: Run, loader: Any, *, batches_per_epoch: int, accumulation: int,
+    def __init__(self, run: Run, loader: Any, *, batches_per_epoch: float, accumulation: int,
                  max_steps: float, seed: int) -> None:
-        if accumulation < run.workers:
-            effect = (f"each of the {run.workers} nodes will update its model in only some of the "
-                      "steps, which acts like a lower learning rate" if run.averages
-                      else f"some of the {run.workers} nodes will be idle")
-            warnings.warn(f"a step has {accumulation} micro-batches, so {effect}; accumulate the "
-                          "gradients of more, smaller batches", stacklevel=2)
+        """An epoch ends before `batches_per_epoch`, which may be infinite, if its data does."""
+        warn_of_idle_nodes(run, accumulation, f"accumulate the gradients of {run.workers} or more "
+                           "batches, and make the batches smaller by the same factor")
         self._run = cast(ExactRun, run)  # see check_no_embeddings()
         self._loader = loader
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation
         self._seed = seed
+        self._stream = None
+        if _has_stream(loader):
+            self._stream = run.state("stream", Stream(
+                loader.dataset, _batching_of_stream(loader, batches_per_epoch, accumulation),
+                derive_key(seed), run._random_state, loader.num_workers))
+        self._max_steps = int(min(max_steps, MAX_STEPS))
         self._steps = self._run._stepper.engine.steps(
-            cast(int, min(max_steps, _MAX_STEPS)),
+            self._max_steps,
             f"{_describe_batches(loader)}, {batches_per_epoch} batches in an epoch and "
             f"{accumulation} in a step, seed={seed}")
         self._index: int | None = None  # the step that has begun, until take() returns it
@@ -172,6 +187,13 @@ class StepLoop:
         for thing, saved in zip(objects.values(), variables):
             _state.restore(thing, _state.decode(saved))
 
+    def micro_batch_count(self, epoch: int, index: int) -> int:
+        """It is 0 after the epoch's end. On a stream, no call may go back to an earlier step."""
+        return self._data_of(epoch).micro_batch_count(index)
+
+    def is_last(self, epoch: int, index: int) -> bool:
+        return self._data_of(epoch).is_last(index)
+
     def take(self, epoch: int, index: int) -> Step:
         """Returns the step that has begun, with the data of step number `index` of that epoch."""
         if self.begin() is None:
@@ -179,23 +201,30 @@ class StepLoop:
                         "train for longer, start a new job from one of the framework's checkpoints")
         self._taken_index, self._index = self._index, None
         data = self._data_of(epoch)
+        if self._stream:
+            self._stream.compare_if_due(self._run, epoch, index,
+                                        ends_loop=self._taken_index == self._max_steps - 1)
         self._run._random_state.move_to(derive_key(data.key, "step", index))
-        return ExactStep(self._run._stepper, self._run._random_state,
-                         data, index)  # type: ignore[arg-type]
+        return ExactStep(self._run._stepper, self._run._random_state, data, index)
 
     def put_back(self) -> None:
         """Undoes take() for a step that the framework has skipped, so that it is not counted."""
         self._index = self._taken_index
 
     def load(self, epoch: int, number: int) -> Any:
-        return self._data_of(epoch).batches.load(number)
+        data = self._data_of(epoch)
+        if isinstance(data, StreamPass):
+            return data.get(*divmod(number, self._accumulation))
+        return data.batches.load(number)
 
     def close(self) -> None:
         self._run._stepper.end_step()
         self._close_epoch()
         self._steps.close()
 
-    def _data_of(self, epoch: int) -> _Epoch:
+    def _data_of(self, epoch: int) -> _Epoch | StreamPass:
+        if self._stream:
+            return StreamPass(self._stream, epoch)
         if self._epoch is None or epoch != self._epoch_number:
             self._close_epoch()
             batches = Batches(self._loader, derive_key(self._seed, "epoch", epoch), epoch)

@@ -1,45 +1,173 @@
 """The loops over exact or local steps and their micro-batches, which the engine assigns."""
 
-from collections.abc import Callable, Generator, Iterator
+import warnings
+from collections.abc import Callable, Generator, Iterator, Sized
 from contextlib import closing
-from typing import Any
+from typing import Any, Protocol
+
+import torch
 
 from .._core import Error
+from ._data.stream import Batching, Stream, StreamPass, is_stream
 from ._loader import Loader, LoaderOptions, Pass, Step
+from ._refusals import check_at_least
+from ._run import Run
 from ._seeds import SharedRandomState, derive_key, seed_generators
 from ._stepper import Stepper
+
+MAX_STEPS = 2**32 - 1  # in one loop of the engine, where it stands for an unknown number
+
+
+class PassData(Protocol):
+    """The batches of one pass, by the number of their step."""
+
+    key: bytes
+
+    def batch(self, step: int) -> Sized: ...
+
+    def is_last(self, step: int) -> bool: ...
+
+    def micro_batch(self, step: int, index: int) -> Sized: ...
+
+    def micro_batch_count(self, step: int) -> int:
+        """It is 0 after the end of the pass."""
+
+    def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
+        """Returns a micro-batch. `upcoming` predicts the next ones, as (steps ahead, index)."""
+
+    def close(self) -> None: ...
+
+
+def warn_of_idle_nodes(run: Run, micro_batches: int, remedy: str) -> None:
+    if micro_batches < run.workers:
+        effect = (f"each of the {run.workers} nodes will update its model in only some of the "
+                  "steps, which acts like a lower learning rate" if run.averages
+                  else f"some of the {run.workers} nodes will be idle")
+        warnings.warn(f"a step has {micro_batches} micro-batches, so {effect}; {remedy}",
+                      stacklevel=1)
 
 
 class ExactLoader(Loader):
     """Every node sees every step, and computes any number of its micro-batches."""
 
-    def __init__(self, stepper: Stepper, random_state: SharedRandomState, seed: int, dataset: Any,
-                 options: LoaderOptions) -> None:
-        if options.micro_batch_size is None:
-            raise Error("loader() needs micro_batch_size, the examples that a node computes at "
-                        "once; a batch should have several micro-batches for each node")
+    def __init__(self, run: Run, stepper: Stepper, dataset: Any, options: LoaderOptions) -> None:
         super().__init__(dataset, options)
+        self._run = run
         self._stepper = stepper
-        self._random_state = random_state
-        self._seed = seed
+        self._has_checked_size = False
 
     def __iter__(self) -> Generator[Step, None, None]:
-        engine = self._stepper.engine
-        data = None
+        data, count = None, len(self)
         try:
-            steps = engine.steps(
-                len(self), f"{self._describe_batches()}, micro_batch_size={self.micro_batch_size}")
-            with closing(self._random_state.seed_iterations(steps, int)) as indices:
+            with closing(self._indices(count)) as indices:
                 for index in indices:
-                    data = data or _ExactPass(self, derive_key(self._seed, engine.loop_number))
-                    step = ExactStep(self._stepper, self._random_state, data, index)
-                    yield step
-                    self._stepper.end_step()
-                    step._require_end()
+                    if not data:
+                        number = self._stepper.engine.loop_number
+                        data = _ExactPass(self, derive_key(self._run._seed, number), number)
+                        data.require_batch_count(count)
+                        self._run._random_state.restore()
+                    yield from self._take(self._step(data, index))
         finally:
-            self._stepper.end_step()
             if data:
                 data.close()
+
+    def _indices(self, count: int) -> Generator[int, None, None]:
+        steps = self._stepper.engine.steps(
+            count, f"{self._describe_batches()}, micro_batch_size={self.micro_batch_size}")
+        return self._run._random_state.seed_iterations(steps, int)
+
+    def _step(self, data: PassData, index: int) -> Step:
+        step = ExactStep(self._stepper, self._run._random_state, data, index)
+        if not self._has_checked_size:
+            self._has_checked_size = True
+            examples, nodes = self.batch_size or step.examples, self._run.workers
+            warn_of_idle_nodes(self._run, -(-examples // self.micro_batch_size),
+                               f"lower micro_batch_size to {examples // nodes} or less"
+                               if examples >= nodes else "use larger batches or fewer nodes")
+        return step
+
+    def _take(self, step: Step) -> Iterator[Step]:
+        try:
+            yield step
+        finally:
+            self._stepper.end_step()
+        step._require_end()
+
+
+class CursorLoader(ExactLoader):
+    """A loader of a stream or with `steps`, whose place in the data is part of the job's state."""
+
+    def __init__(self, run: Run, stepper: Stepper, dataset: Any, options: LoaderOptions,
+                 name: str) -> None:
+        super().__init__(run, stepper, dataset, options)
+        if options.steps is not None:
+            check_at_least(1, steps=options.steps)
+        self._steps = options.steps
+        self._key = derive_key(run._seed, name)
+        try:
+            self._next = run.state(name, {"pass": 0, "step": 0})
+        except Error as error:
+            raise Error("a loader of a stream or with steps= keeps its place in the data; make it "
+                        "once, before the training loop") from error
+        self._stream = None
+        if is_stream(dataset):
+            batching = Batching(self.batch_size, self.micro_batch_size,
+                                self.collate_fn or torch.utils.data.default_collate,
+                                self.batch_size if self.drop_last else 1)
+            self._stream = run.state(f"{name}_stream", Stream(
+                dataset, batching, self._key, run._random_state, self.num_workers))
+        self._data: PassData | None = None  # of the current pass, during a loop
+
+    def __len__(self) -> int:
+        if self._steps is None:
+            raise TypeError("the loader of a stream has a length only if it is given steps=")
+        return self._steps
+
+    def __iter__(self) -> Generator[Step, None, None]:
+        try:
+            with closing(self._indices(self._steps or MAX_STEPS)) as indices:
+                for index in indices:
+                    if not self._steps and index == 0 and self._next["step"] > 0:
+                        self._begin_next_pass()
+                    ends_pass = yield from self._take_next(index)
+                    if ends_pass and not self._steps:
+                        # The engine averages local steps only at the end of a loop of known length.
+                        self._run.barrier()
+                        return
+        finally:
+            self._close_pass()
+
+    def _take_next(self, index: int) -> Generator[Step, None, bool]:
+        if not self._pass().micro_batch_count(self._next["step"]):
+            self._begin_next_pass()
+        data, step_in_pass = self._pass(), self._next["step"]
+        if self._stream:
+            self._stream.compare_if_due(self._run, self._next["pass"], step_in_pass,
+                                        ends_loop=index + 1 == self._steps)
+        step = self._step(data, step_in_pass)
+        step.index = index
+        try:
+            yield from self._take(step)
+        finally:  # a `break` may come before or after the micro-batches
+            self._next["step"] += step._has_ended
+        return data.is_last(step_in_pass)
+
+    def _pass(self) -> PassData:
+        if not self._data:
+            number = self._next["pass"]
+            self._data = (StreamPass(self._stream, number) if self._stream
+                          else _ExactPass(self, derive_key(self._key, number), number))
+            self._run._random_state.restore()
+        return self._data
+
+    def _begin_next_pass(self) -> None:
+        self._close_pass()
+        self._next.update({"pass": self._next["pass"] + 1, "step": 0})
+
+    def _close_pass(self) -> None:
+        if self._data:
+            self._data.close()
+        self._data = None
 
 
 class _ExactPass(Pass):
@@ -48,38 +176,40 @@ class _ExactPass(Pass):
     def examples_of(self, step: int) -> range:
         return self.batch(step)
 
+    def is_last(self, step: int) -> bool:
+        return step + 1 >= self.batch_count
+
     def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
-        """Returns a micro-batch. `upcoming` predicts the next ones, as (steps ahead, index)."""
-        return self.load(step, index, lambda: [
-            (step + ahead, later) for ahead, later in upcoming()
-            if self.micro_batch(step + ahead, later) and step + ahead < len(self._loader)])
+        return self.load(step, index, lambda: [(step + ahead, later) for ahead, later in upcoming()
+                                               if self.micro_batch(step + ahead, later)])
 
 
 class ExactStep(Step):
     """A step that sums the gradients of all nodes after its micro-batches, unless it is local."""
 
-    def __init__(self, stepper: Stepper, random_state: SharedRandomState, data: _ExactPass,
+    def __init__(self, stepper: Stepper, random_state: SharedRandomState, data: PassData,
                  index: int) -> None:
         super().__init__(index, stepper.engine.steps_done, len(data.batch(index)))
         self._stepper = stepper
         self._random_state = random_state
         self._data = data
+        self._in_pass = index  # `index` differs from it in a loop that is not one pass
 
     def __len__(self) -> int:
-        return self._data.micro_batch_count(self.index)
+        return self._data.micro_batch_count(self._in_pass)
 
     def _micro_batches(self) -> Iterator[Any]:
         stepper, data, count = self._stepper, self._data, len(self)
         stepper.begin_micro_batches()
         with closing(stepper.engine.micro_batches(count)) as indices:
             for index in indices:
-                batch = data.get(self.index, index, stepper.engine.upcoming)
+                batch = data.get(self._in_pass, index, stepper.engine.upcoming)
                 self.micro_batch, self._weight, self._values = index, -1.0, []
-                seed_generators(derive_key(data.key, "compute", self.index, index))
+                seed_generators(derive_key(data.key, "compute", self._in_pass, index))
                 stepper.begin_micro_batch()
                 yield batch
                 self.micro_batch = None
-                stepper.contribute(index, count, len(data.micro_batch(self.index, index)),
+                stepper.contribute(index, count, len(data.micro_batch(self._in_pass, index)),
                                    self._weight, self._values)
         stepper.commit()
         _, self.total_weight, means = stepper.engine.totals()

@@ -7,11 +7,12 @@ from typing import Any
 import torch
 
 from .._core import Error
+from ._data.stream import is_stream
 from ._devices.choice import device_of
-from ._exact_loader import ExactLoader
+from ._exact_loader import CursorLoader, ExactLoader
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
-from ._refusals import check_at_least
+from ._refusals import check_at_least, check_dataset
 from ._replica import Replica
 from ._run import Run
 from ._state import SmallState, TrainingState
@@ -39,6 +40,7 @@ class ExactRun(Run):
                  precision: str | None = None, check_every: int = 32, sum_on_device: bool = True,
                  **options: Any) -> None:
         self._sums: StepSums | None = None
+        self._cursor_loaders = 0
         training_state = TrainingState(model, optimizers, objects)
         self._gradients = Gradients(model, training_state.parameters.trainable, optimizers)
 
@@ -79,10 +81,18 @@ class ExactRun(Run):
         return self._stepper.engine.steps_done
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
-        if self.averages and options.micro_batch_size is None:
+        check_dataset(dataset)
+        if options.micro_batch_size is None:
+            if not self.averages or options.batch_size is None:
+                raise Error("loader() needs micro_batch_size, the examples that a node computes at "
+                            "once; a batch should have several micro-batches for each node")
             check_at_least(1, batch_size=options.batch_size)
             options = options._replace(micro_batch_size=-(-options.batch_size // self.workers))
-        return ExactLoader(self._stepper, self._random_state, self._seed, dataset, options)
+        if options.steps is None and not is_stream(dataset):
+            return ExactLoader(self, self._stepper, dataset, options)
+        self._cursor_loaders += 1
+        return CursorLoader(self, self._stepper, dataset, options,
+                            f"torch_loader_{self._cursor_loaders}")
 
     def _release(self) -> None:
         if self._sums:

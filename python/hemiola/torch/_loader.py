@@ -1,7 +1,7 @@
 """The base classes for the loops over steps and micro-batches.
 
-A batch's examples depend only on the seed, the number of earlier loops over a loader, and the
-batch's number. So any node can load any micro-batch, and no position in the data is saved or sent.
+In a data set with indices, a batch's examples depend only on the seed and on the numbers of its
+pass and step, so any node can load any micro-batch.
 """
 
 import abc
@@ -14,6 +14,8 @@ import numpy as np
 import torch
 
 from .._core import Error, describe_work
+from ._data.samplers import describe_sampler, draw
+from ._data.stream import is_stream
 from ._prefetch import Prefetcher
 from ._refusals import check_at_least, check_dataset
 from ._seeds import derive_key, permutation, seed_generators
@@ -41,13 +43,25 @@ def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | No
 
 
 class LoaderOptions(NamedTuple):
-    batch_size: int
+    batch_size: int | None
     micro_batch_size: int | None
-    shuffle: bool
+    shuffle: bool | None
+    sampler: Any
+    batch_sampler: Any
+    steps: int | None
     drop_last: bool
     collate_fn: Collate | None
     num_workers: int
     prefetch_steps: int
+
+
+def _source_of_order(dataset: Any, options: LoaderOptions) -> str | None:
+    given = [name for name, is_given in {
+        "a stream": is_stream(dataset), "batch_sampler": options.batch_sampler is not None,
+        "sampler": options.sampler is not None, "shuffle": options.shuffle}.items() if is_given]
+    if len(given) > 1:
+        raise Error(f"{given[0]} decides the order of the examples, so leave out {given[1]}")
+    return given[0] if given else "shuffle" if options.shuffle is None else None
 
 
 class Loader(abc.ABC):
@@ -55,31 +69,48 @@ class Loader(abc.ABC):
 
     def __init__(self, dataset: Any, options: LoaderOptions) -> None:
         check_dataset(dataset)
-        micro_batch_size = (options.batch_size if options.micro_batch_size is None
+        if options.batch_sampler is None:
+            check_at_least(1, batch_size=options.batch_size)
+        elif options.batch_size is not None or options.drop_last:
+            raise Error("batch_sampler makes the batches, so leave out batch_size and drop_last")
+        self.batch_size = int(options.batch_size or 0)  # 0 with a batch sampler
+        micro_batch_size = (self.batch_size if options.micro_batch_size is None
                             else options.micro_batch_size)
-        check_at_least(1, batch_size=options.batch_size, micro_batch_size=micro_batch_size)
+        check_at_least(1, micro_batch_size=micro_batch_size)
         check_at_least(0, num_workers=options.num_workers, prefetch_steps=options.prefetch_steps)
         self.dataset = dataset
-        self.batch_size = int(options.batch_size)
         self.micro_batch_size = int(micro_batch_size)
-        self.shuffle = options.shuffle
+        self.shuffle = _source_of_order(dataset, options) == "shuffle"
+        self.sampler = options.sampler
+        self.batch_sampler = options.batch_sampler
         self.drop_last = options.drop_last
         self.collate_fn = options.collate_fn
         self.num_workers = options.num_workers
         self.prefetch_steps = int(options.prefetch_steps)
-        if len(self) == 0:
-            raise Error(f"the data set has {len(dataset)} examples, but a step needs at least "
-                        f"{self.batch_size if self.drop_last else 1}")
+        sampler = self.sampler if self.batch_sampler is None else self.batch_sampler
+        self._order = f"shuffle={self.shuffle}" if sampler is None else describe_sampler(sampler)
+        if not is_stream(dataset) and self._steps_in_pass() == 0:
+            raise Error(f"a pass over the data has {self._examples_in_pass()} examples, which "
+                        "make no batch")
 
     def __len__(self) -> int:
-        """The number of steps in a pass, which does not depend on the nodes."""
-        full, rest = divmod(len(self.dataset), self.batch_size)
+        """The number of steps in a loop, which does not depend on the nodes."""
+        return self._steps_in_pass()
+
+    def _examples_in_pass(self) -> int:
+        return len(self.dataset if self.sampler is None else self.sampler)
+
+    def _steps_in_pass(self) -> int:
+        if self.batch_sampler is not None:
+            return len(self.batch_sampler)
+        full, rest = divmod(self._examples_in_pass(), self.batch_size)
         return full + (rest > 0 and not self.drop_last)
 
     def _describe_batches(self) -> str:
         """What decides the examples of each batch, and must therefore be equal on all nodes."""
-        return (f"{len(self.dataset)} examples, batch_size={self.batch_size}, "
-                f"shuffle={bool(self.shuffle)}, drop_last={bool(self.drop_last)}")
+        data = "a stream" if is_stream(self.dataset) else f"{len(self.dataset)} examples"
+        return (f"{data}, batch_size={self.batch_size}, {self._order}, "
+                f"drop_last={bool(self.drop_last)}")
 
     @abc.abstractmethod
     def __iter__(self) -> Generator["Step", None, None]:
@@ -87,19 +118,40 @@ class Loader(abc.ABC):
 
 
 class Pass(abc.ABC):
-    """The data of one loop over a loader. A subclass defines how a step is identified."""
+    """One pass over a data set with indices. A subclass defines how a step is identified."""
 
-    def __init__(self, loader: Loader, key: bytes) -> None:
+    def __init__(self, loader: Loader, key: bytes, number: int) -> None:
         self.key = key
         self._loader = loader
-        self._count = len(loader.dataset)
-        self._order = permutation(key, self._count) if loader.shuffle else None
         self._prefetcher: Prefetcher | None = None
+        self._order: Sequence[Any] | np.ndarray = range(len(loader.dataset))
+        self._bounds: Sequence[int]  # of the batches in the order; the last may lie beyond it
+        if loader.batch_sampler is not None:
+            batches = [batch for batch in draw(loader.batch_sampler, key, number) if batch]
+            self._order = list(itertools.chain.from_iterable(batches))
+            self._bounds = list(itertools.accumulate(map(len, batches), initial=0))
+            return
+        if loader.sampler is not None:
+            self._order = draw(loader.sampler, key, number)
+        elif loader.shuffle:
+            self._order = permutation(key, len(self._order))
+        size = loader.batch_size
+        self._bounds = range(0, len(self._order) + (1 if loader.drop_last else size), size)
+
+    @property
+    def batch_count(self) -> int:
+        return len(self._bounds) - 1
+
+    def require_batch_count(self, count: int) -> None:
+        if self.batch_count != count:
+            raise Error(f"the sampler has yielded {self.batch_count} batches, but its __len__ has "
+                        f"promised {count}; correct that, or give the loader steps=")
 
     def batch(self, number: int) -> range:
-        """The positions of a batch's examples in this pass."""
-        size = self._loader.batch_size
-        return range(number * size, min((number + 1) * size, self._count))
+        """The positions of a batch's examples in this pass. There are none after its end."""
+        if number >= self.batch_count:
+            return range(0)
+        return range(self._bounds[number], min(self._bounds[number + 1], len(self._order)))
 
     @abc.abstractmethod
     def examples_of(self, step: Any) -> range:
@@ -129,8 +181,8 @@ class Pass(abc.ABC):
 
     def _indices(self, step: Hashable, index: int) -> Sequence[int]:
         positions = self.micro_batch(step, index)
-        return (positions if self._order is None
-                else self._order[positions.start:positions.stop].tolist())
+        indices = self._order[positions.start:positions.stop]
+        return indices.tolist() if isinstance(indices, np.ndarray) else indices
 
     def _load(self, step_and_index: tuple[Any, int]) -> Any:
         indices = self._indices(*step_and_index)
@@ -153,7 +205,7 @@ class Step(abc.ABC):
     below, this node's share of a batch, and `index` and `number` estimate how far the job is.
 
     Attributes:
-        index: The number of the step in this pass over the data, from 0.
+        index: The number of the step in this loop over the loader, from 0.
         number: The number of the step in the whole job, from 0.
         examples: The size of the whole batch.
         micro_batch: Inside the loop, the number of the current micro-batch in the whole batch.

@@ -9,6 +9,7 @@ from typing import Any
 import torch
 
 from .._core import Error
+from ._data.stream import is_stream
 from ._devices.choice import is_supported
 
 _SHARDED = "every node needs the whole model and optimizer to take over from any other"
@@ -79,15 +80,18 @@ def check_objects(objects: Sequence[Any]) -> None:
                         "state_dict() and load_state_dict()")
 
 
-def check_dataset(dataset: Any) -> None:
-    """Raises Error unless any node can load any example of the data set."""
+def check_dataset(dataset: Any, without_streams: str | None = None) -> None:
+    """`without_streams` names the user of the data set, if it needs indices."""
     if isinstance(dataset, torch.utils.data.DataLoader):
-        raise Error("the data set is a DataLoader, but Hemiola makes the batches itself; pass its "
-                    ".dataset")
-    if (isinstance(dataset, torch.utils.data.IterableDataset)
-            or not (hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__"))):
-        raise Error(f"the data set ({type(dataset).__name__}) is a stream, but any node must be "
-                    "able to load any example; pass one with __len__ and __getitem__")
+        raise Error("the data set is a DataLoader, but Hemiola makes the batches itself; pass the "
+                    "DataLoader's arguments instead, including any sampler, batch_sampler and "
+                    "collate_fn")
+    if is_stream(dataset) and not without_streams:
+        return
+    if is_stream(dataset) or not (hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__")):
+        raise Error(f"the data set ({type(dataset).__name__}) needs __len__ and __getitem__, "
+                    + (f"because {without_streams} takes no stream" if without_streams
+                       else "or __iter__"))
 
 
 def check_at_least(least: int, **arguments: Any) -> None:

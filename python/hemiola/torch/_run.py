@@ -31,26 +31,40 @@ class Run(_run.Run, abc.ABC):
         self._seed: int = self._engine.call("seed")  # the launcher may have set another
         self._random_state = SharedRandomState(self._seed)
 
-    def loader(self, dataset: Any, batch_size: int, micro_batch_size: int | None = None, *,
-               shuffle: bool = True, drop_last: bool = False, collate_fn: Collate | None = None,
+    def loader(self, dataset: Any, batch_size: int | None = None,
+               micro_batch_size: int | None = None, *, shuffle: bool | None = None,
+               sampler: Any = None, batch_sampler: Any = None, steps: int | None = None,
+               drop_last: bool = False, collate_fn: Collate | None = None,
                num_workers: int = 0, prefetch_steps: int = 1) -> Loader:
         """Returns the steps of a pass over the data. Each loop over it is another pass.
 
+        A loader of a stream, or with `steps`, must be made before the training loop. A model with
+        embeddings takes neither, and no `batch_sampler`.
+
         Args:
-            dataset: anything with __len__ and __getitem__. It must be the same on all nodes.
+            dataset: anything with __len__ and __getitem__, or a stream such as an IterableDataset.
+                It must be the same on all nodes.
             batch_size: the examples in a step of the whole job, whatever the number of nodes.
             micro_batch_size: the examples that a node computes at once. The scheme "exact" needs
                 it. Under the others the default is a node's whole share of a batch.
-            shuffle: whether each pass has a new random order. A model with embeddings does not
-                get the batches in order even without it.
+            shuffle: whether each pass has a new random order. It has by default, unless a sampler
+                or a stream decides the order. A model with embeddings does not get the batches in
+                order even without it.
+            sampler: yields the indices of a pass, for the whole job.
+            batch_sampler: yields the indices of each step, in place of `batch_size`.
+            steps: makes each loop this many steps long. It continues in the data where the last
+                loop has stopped, and begins a new pass whenever the data ends.
             drop_last: whether to leave out a last batch that is smaller than the others.
             collate_fn: makes a micro-batch of a list of examples, as in PyTorch's DataLoader.
             num_workers: the processes that load micro-batches ahead; 0 loads them in this one.
             prefetch_steps: how many steps ahead the rows of embeddings are requested.
         """
-        return self._make_loader(dataset, LoaderOptions(
-            batch_size, micro_batch_size, shuffle, drop_last, collate_fn, num_workers,
-            prefetch_steps))
+        loader = self._make_loader(dataset, LoaderOptions(
+            batch_size, micro_batch_size, shuffle, sampler, batch_sampler, steps, drop_last,
+            collate_fn, num_workers, prefetch_steps))
+        if sampler is not None or batch_sampler is not None:
+            self._random_state.advance()  # the loader has tried the sampler out
+        return loader
 
     def shard(self, data: Any, batch_size: int = 256,
               collate_fn: Collate | None = None) -> Generator[Any, None, None]:
@@ -67,7 +81,7 @@ class Run(_run.Run, abc.ABC):
         if has_arrays and not collate_fn:
             yield from super().shard(data, batch_size)
             return
-        check_dataset(data)
+        check_dataset(data, without_streams="shard()")
         with closing(self.blocks(len(data), batch_size, evaluates=True)) as blocks:
             for block in blocks:
                 yield load_examples(data, range(block.start, block.stop), collate_fn)

@@ -57,6 +57,10 @@ class SharedRandomState:
         self._key = key
         seed_generators(key)
 
+    def restore(self) -> None:
+        """Returns to the state after the last move, whatever this node has drawn since."""
+        seed_generators(self._key)
+
     def advance(self) -> None:
         """Makes the state equal again after code that only some nodes have run."""
         self.move_to(derive_key(self._key, "next"))

@@ -22,6 +22,7 @@ from .._devices.transfers import numbers
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step
+from .._refusals import check_dataset
 from .._replica import Replica
 from .._run import Run
 from .._seeds import derive_key, seed_generators
@@ -93,6 +94,10 @@ class TableLoader(Loader):
     """Yields this node's steps. On equally fast nodes, each takes about len(self) of them."""
 
     def __init__(self, training: Training, dataset: Any, options: LoaderOptions) -> None:
+        check_dataset(dataset, without_streams="a model with embeddings")
+        if options.batch_sampler is not None or options.steps is not None:
+            raise Error("a model with embeddings is trained in whole passes of equal batches; pass "
+                        "a sampler instead of batch_sampler or steps")
         super().__init__(dataset, options)
         self._training = training
 
@@ -103,9 +108,11 @@ class TableLoader(Loader):
         training.tables.begin_pass()
         for schedule in training.schedules:
             schedule.begin_pass()
-        examples = min(len(self.dataset), len(self) * self.batch_size)
+        examples = min(self._examples_in_pass(), len(self) * self.batch_size)
         per_block = min(max(len(self) // _TARGET_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
-        data = _TablePass(self, derive_key(training.seed, progress.passes_before))
+        data = _TablePass(self, derive_key(training.seed, progress.passes_before),
+                          progress.passes_before)
+        data.require_batch_count(len(self))
         blocks = run.blocks(examples, per_block * self.batch_size, data=self._describe_batches(),
                             evaluates=not torch.is_grad_enabled())
         with closing(data), closing(blocks), _naming_divergence(run):

@@ -1,0 +1,1 @@
+"""Makes the batches of samplers and streams the same on all nodes."""
