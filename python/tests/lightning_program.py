@@ -12,7 +12,7 @@ from jobs import wait_for_join_requests
 from lightning.pytorch.callbacks import EarlyStopping, EMAWeightAveraging, ModelCheckpoint
 from lightning.pytorch.loggers import CSVLogger, MLFlowLogger, TensorBoardLogger, WandbLogger
 from lightning.pytorch.plugins import TorchCheckpointIO
-from torch.utils.data import DataLoader, TensorDataset
+from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 import hemiola.lightning
 
@@ -57,6 +57,19 @@ class Classifier(pl.LightningModule):
         scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(
             optimizer, self.trainer.estimated_stepping_batches)
         return [optimizer], [{"scheduler": scheduler, "interval": "step"}]
+
+
+class Stream(IterableDataset):
+    def __init__(self, items):
+        self.items = items
+
+    def __iter__(self):
+        return iter(self.items)
+
+
+class OnStream(Classifier):
+    def train_dataloader(self):
+        return DataLoader(Stream(examples(87, seed=1)), batch_size=4)
 
 
 class WithMetric(Classifier):
@@ -125,6 +138,10 @@ class FailingClassifier(Classifier):
         super().validation_step(batch, batch_idx)
 
 
+class FailingOnStream(FailingClassifier, OnStream):
+    pass
+
+
 class WaitForReplacements(pl.Callback):
     def on_validation_end(self, trainer, module):
         if trainer.global_step == 14:  # in the middle of an epoch, between validating and saving
@@ -147,6 +164,9 @@ if __name__ == "__main__":
     elif sys.argv[1:] == ["resume"]:
         # Interrupt has no state, so the job must resume without that callback.
         result = result_of(make_with_average(logger=all_loggers()), Classifier())
+    elif sys.argv[1:] == ["stream"]:
+        trainer = make(plugins=FailingIO(), callbacks=[WaitForReplacements()], max_steps=22)
+        result = result_of(trainer, FailingOnStream())
     else:
         result = result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
                            FailingClassifier())

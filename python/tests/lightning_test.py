@@ -15,6 +15,7 @@ import torch
 import tracked
 from framework_faults import notes, run_with_faults
 from lightning.pytorch.utilities import CombinedLoader, rank_zero_only
+from jobs import Job
 from records import curves_of, seconds_spent
 from torch.utils.data import DataLoader
 
@@ -98,6 +99,24 @@ def test_local_steps_log_the_whole_job_and_save_the_averaged_model(scheme, has_f
         tensor for tensor in saved(24).state_dict().values() if tensor.is_floating_point())
 
 
+def test_leader_failures_and_joins_do_not_change_training_on_a_stream():
+    alone = program.result_of(program.make(max_steps=22), program.OnStream())
+    shutil.move("output", "alone")
+    job = Job(program.__file__, "stream", nodes=2, options=["--verbose"])
+    assert job.wait() == 0 and job.events("nodes_changed")[-1]["nodes_joined"] == 2
+    assert notes("results") == [alone, alone] and logged("output") == logged("alone")
+
+
+def test_validations_keep_their_interval_across_passes_over_a_stream_of_whole_batches():
+    steps, module = [], program.Classifier()
+    loader = DataLoader(program.Stream(list(module.train_dataloader())), batch_size=None)
+    recorder = pl.callbacks.LambdaCallback(
+        on_validation_end=lambda trainer, module: steps.append(trainer.global_step))
+    fit_alone(program.make(max_steps=13, check_val_every_n_epoch=None, val_check_interval=16,
+                           callbacks=[recorder]), module, train_dataloaders=loader)
+    assert steps == [0, 4, 8, 12]
+
+
 def test_weight_averaging_is_refused_under_an_averaging_scheme():
     trainer = program.make(hemiola.lightning.Strategy(scheme="diloco"),
                            callbacks=[pl.callbacks.WeightAveraging()])
@@ -117,6 +136,9 @@ def test_a_model_with_a_sharded_embedding_is_refused(scheme):
 @pytest.mark.parametrize("kind, options", [
     (program.Classifier, {}),
     (program.WithMetric, {"val_check_interval": 1.0}),
+    (program.OnStream, {"max_steps": 15}),
+    (program.OnStream, {"val_check_interval": 1.0}),
+    (program.OnStream, {"val_check_interval": 1.0, "limit_train_batches": 9}),
     (program.Classifier, {"accumulate_grad_batches": 1, "limit_train_batches": 9})])
 def test_a_single_node_matches_the_default_strategy_of_lightning(kind, options):
     options = options | {"max_epochs": 3}

@@ -1,5 +1,7 @@
 """Refuses the options of Lightning with which Hemiola's steps cannot work."""
 
+import math
+
 import lightning.pytorch as pl
 from lightning.pytorch import callbacks
 from lightning.pytorch.utilities.signature_utils import is_param_in_hook_signature
@@ -64,8 +66,11 @@ def check_loops(trainer: pl.Trainer) -> None:
     """Checks the options that are known only after the training data has been set up."""
     accumulation, batches = trainer.accumulate_grad_batches, trainer.num_training_batches
     interval = trainer.val_check_batch
-    if trainer.check_val_every_n_epoch is None:  # the interval counts across epochs
-        is_between_steps = interval % accumulation == 0 and batches % accumulation == 0
+    if interval == math.inf:  # at the end of a stream
+        is_between_steps = True
+    elif trainer.check_val_every_n_epoch is None:  # the interval counts across epochs
+        is_between_steps = interval % accumulation == 0 and (batches == math.inf
+                                                             or batches % accumulation == 0)
     else:
         is_between_steps = interval % accumulation == 0 or interval == batches
     reject_unsupported({

@@ -5,6 +5,7 @@ share of all of them, and Lightning goes on with the gradient, loss and logged v
 batch. After a local step it gets the gradient and loss of this node's share.
 """
 
+import math
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any
@@ -188,6 +189,9 @@ class Strategy(SingleDeviceStrategy):
                               batches_per_epoch=trainer.num_training_batches,
                               accumulation=trainer.accumulate_grad_batches,
                               max_steps=_state.max_steps(trainer))
+        # Lightning reads data of unknown length ahead, which would begin each step too early.
+        trainer.fit_loop._data_fetcher.prefetch_batches = 0
+        iter(trainer.fit_loop._data_fetcher)
         if self._loop.begin() != 0:
             _state.cancel_resume(trainer)
             # Lightning is about to start the job's current epoch as if it were new, which resets
@@ -208,18 +212,29 @@ class Strategy(SingleDeviceStrategy):
 
     def _begin_step(self) -> Any:
         """Moves Lightning's counters to the last micro-batch of the next step, and returns it."""
+        if not self._loop:  # Lightning is reading ahead, before _join()
+            raise StopIteration
         self._before_first_step.close()
         if self._step is not None:  # on_train_batch_start() has returned -1, or the batch was None
             self._loop.put_back()
         self._loop.begin()
         trainer = self.lightning_module.trainer
         batches = trainer.fit_loop.epoch_loop.batch_progress
-        index = batches.current.ready // trainer.accumulate_grad_batches
-        last = min((index + 1) * trainer.accumulate_grad_batches, trainer.num_training_batches) - 1
+        epoch, accumulation = trainer.current_epoch, trainer.accumulate_grad_batches
+        index = batches.current.ready // accumulation
+        last = index * accumulation + self._loop.micro_batch_count(epoch, index) - 1
+        if last < batches.current.ready:  # `ckpt_path` is from the end of a stream
+            raise StopIteration
+        batch = self._loop.load(epoch, last)
+        if trainer.check_val_every_n_epoch is None and trainer.num_training_batches == math.inf:
+            # A stream's short last step must not move later validations into the middle of steps.
+            last = (index + 1) * accumulation - 1
         batches.increment_by(last - batches.current.ready)
-        trainer.fit_loop._data_fetcher.fetched = last
-        batch = self._loop.load(trainer.current_epoch, last)
-        self._step = self._loop.take(trainer.current_epoch, index)
+        fetcher = trainer.fit_loop._data_fetcher
+        fetcher.fetched = last
+        if self._loop.is_last(epoch, index):
+            fetcher.length = last + 1
+        self._step = self._loop.take(epoch, index)
         return batch
 
     def training_step(self, *arguments: Any) -> torch.Tensor | None:
