@@ -255,7 +255,8 @@ class Step(abc.ABC):
     def __iter__(self) -> Iterator[Any]:
         if self._has_begun:
             raise Error(f"the micro-batches of step {self.index} are iterated a second time, but a "
-                        "step has one such loop; call backward() for all losses in it")
+                        "step has one such loop; call backward() for all losses in it, or let "
+                        "them take turns by step.number")
         self._has_begun = True
         yield from self._micro_batches()
         self._has_ended = True

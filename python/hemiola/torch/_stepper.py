@@ -14,6 +14,7 @@ from .._core import Error
 from .._runtime.exact_steps import ExactSteps
 from ._devices.transfers import numbers
 from ._gradients import Gradients, MeanGradients
+from ._leaks import LeakDetector
 from ._replica import Replica
 from ._state import TrainingState
 from ._sums import StepSums
@@ -23,7 +24,8 @@ _CHECK_REPLICA_EVERY = 32  # local steps
 
 def _refuse_update_in_micro_batch(*_: object) -> None:
     raise Error("the parameters are changed inside the loop over a step's micro-batches, so the "
-                "nodes would differ; call optimizer.step() after that loop")
+                "nodes would differ; call optimizer.step() after that loop, and let several "
+                "optimizers take turns by step.number")
 
 
 class Stepper:
@@ -33,6 +35,7 @@ class Stepper:
         self._state = state
         self._gradients = gradients
         self._sums = sums
+        self._leaks = LeakDetector(state.parameters.trainable, state.optimizers)
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
@@ -48,6 +51,7 @@ class Stepper:
         self._hooks += [optimizer.register_step_pre_hook(_refuse_update_in_micro_batch)
                         for optimizer in self._state.optimizers
                         if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
+        self._hooks += self._leaks.add_hooks()
         self._gradients.clear()
         if self._replica and self.engine.is_local:
             self._sums.release_device()
@@ -72,6 +76,7 @@ class Stepper:
                    values: Sequence[float | torch.Tensor]) -> None:
         if self._watched is not None and self._watched._version != self._watched_version:
             _refuse_update_in_micro_batch()
+        self._leaks.end_micro_batch()
         if self._replica:
             self._replica.require_still_frozen()
         if weight == 0:  # a mean over no tokens is NaN, and so is its gradient
