@@ -490,6 +490,13 @@ def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake):
                 list(step)
 
 
+@pytest.mark.parametrize("loop", [lambda loader: [x for x, y in loader],
+                                  lambda loader: [batch["x"] for batch in loader]])
+def test_a_step_that_is_taken_for_a_batch_names_the_missing_loop(join, loop):
+    with pytest.raises(hemiola.Error, match="for batch in step"):
+        loop(join(nn.Linear(1, 1)).loader(range(4), 2, 1))
+
+
 @pytest.mark.parametrize("name, limit, learns", [
     ("fashion_mnist", 1500, lambda metrics: metrics["accuracy"] > 0.6),
     ("transformer", 300, lambda metrics: metrics["validation_loss"] < 4)])

@@ -5,10 +5,12 @@ pass and step, so any node can load any micro-batch.
 """
 
 import abc
+import dis
 import itertools
 import math
+import sys
 from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
-from typing import Any, NamedTuple, SupportsFloat
+from typing import Any, NamedTuple, NoReturn, SupportsFloat
 
 import numpy as np
 import torch
@@ -21,6 +23,9 @@ from ._refusals import check_at_least, check_dataset
 from ._seeds import derive_key, permutation, seed_generators
 
 Collate = Callable[[list[Any]], Any]
+
+_NOT_A_BATCH = ("a loader yields steps, not batches; write `for step in loader:`, and inside it "
+                "`for batch in step:`")
 
 
 def note_examples(indices: Sequence[int]) -> None:
@@ -252,7 +257,13 @@ class Step(abc.ABC):
     def __len__(self) -> int:
         """The number of micro-batches in the whole batch."""
 
+    def __getitem__(self, key: object) -> NoReturn:
+        raise Error(_NOT_A_BATCH)
+
     def __iter__(self) -> Iterator[Any]:
+        caller = sys._getframe(1)
+        if dis.opname[caller.f_code.co_code[caller.f_lasti]].startswith("UNPACK_"):
+            raise Error(_NOT_A_BATCH)
         if self._has_begun:
             raise Error(f"the micro-batches of step {self.index} are iterated a second time, but a "
                         "step has one such loop; call backward() for all losses in it, or let "
