@@ -497,6 +497,21 @@ def test_a_step_that_is_taken_for_a_batch_names_the_missing_loop(join, loop):
         loop(join(nn.Linear(1, 1)).loader(range(4), 2, 1))
 
 
+@pytest.mark.parametrize("scheme, remedy", [("exact", "state="), ("gossip", "bfloat16")])
+def test_a_scaler_that_join_was_not_given_is_refused_if_it_is_enabled(join, scheme, remedy):
+    def train(scaler):
+        model = nn.Linear(1, 1)
+        optimizer = torch.optim.SGD(model.parameters())
+        for step in join(model, optimizer, scheme=scheme).loader(torch.ones(1, 1), 1, 1):
+            for x in step:
+                scaler.scale(model(x)).backward()
+            scaler.step(optimizer)
+
+    train(torch.amp.GradScaler("cpu", enabled=False))
+    with pytest.raises(hemiola.Error, match=remedy):
+        train(torch.amp.GradScaler("cpu"))
+
+
 @pytest.mark.parametrize("name, limit, learns", [
     ("fashion_mnist", 1500, lambda metrics: metrics["accuracy"] > 0.6),
     ("transformer", 300, lambda metrics: metrics["validation_loss"] < 4)])

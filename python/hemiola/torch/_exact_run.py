@@ -16,16 +16,14 @@ from ._refusals import check_at_least, check_dataset
 from ._replica import Replica
 from ._run import Run
 from ._state import SmallState, TrainingState
-from ._stepper import Stepper
+from ._stepper import NO_SCALER_IN_LOCAL_STEPS, Stepper
 from ._sums import StepSums
 
 
 def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                 objects: Sequence[Any]) -> Replica:
     if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
-        raise Error("mixed precision with float16 (fp16) needs a GradScaler, which cannot be used "
-                    "with an averaging scheme, because a slow node has no gradients in some steps; "
-                    "use bfloat16 (bf16), which needs none")
+        raise Error(NO_SCALER_IN_LOCAL_STEPS)
     replica = Replica(model, any_type=True)
     replica.check_optimizers(optimizers)
     replica.move_tensors_in()

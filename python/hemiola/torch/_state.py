@@ -54,11 +54,10 @@ class TrainingState:
         self._began_with_infinity = set(_those_with(lambda _, tensor: tensor.isinf(), initial))
         self._began_with_nan = set(_those_with(lambda _, tensor: tensor.isnan(), initial))
         self._modules_with_extra_state = list(modules_with_extra_state(model).values())
-        for thing in objects:
-            if isinstance(thing, torch.amp.GradScaler):
-                # A GradScaler initializes itself in scale(), which a node without a micro-batch
-                # never calls.
-                thing.scale(torch.zeros((), device=next(model.parameters()).device))
+        self.scalers = [thing for thing in objects if isinstance(thing, torch.amp.GradScaler)]
+        for scaler in self.scalers:
+            # It initializes itself in scale(), which a node without a micro-batch never calls.
+            scaler.scale(torch.zeros((), device=next(model.parameters()).device))
         self._encode_structure({})  # fail early if the state cannot be encoded
 
     def identity(self) -> str:
@@ -82,8 +81,7 @@ class TrainingState:
         scalars = [[{key: value for key, value in sorted(group.items()) if key != "params"}
                     for optimizer in self.optimizers for group in optimizer.param_groups],
                    [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
-                   [thing.state_dict() for thing in self._objects
-                    if isinstance(thing, torch.amp.GradScaler)]]
+                   [scaler.state_dict() for scaler in self.scalers]]
         tensors = self._model_tensors()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())

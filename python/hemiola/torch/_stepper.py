@@ -5,7 +5,9 @@ the exact step. Gradients and changes to buffers are thus removed before they ar
 local step, gradients are averaged here, and buffers change as in a single process.
 """
 
-from collections.abc import Sequence
+import sys
+import traceback
+from collections.abc import Callable, Sequence
 
 import torch
 from torch.utils.hooks import RemovableHandle
@@ -20,6 +22,10 @@ from ._state import TrainingState
 from ._sums import StepSums
 
 _CHECK_REPLICA_EVERY = 32  # local steps
+NO_SCALER_IN_LOCAL_STEPS = (
+    "mixed precision with float16 (fp16) needs a GradScaler, which cannot be used with an "
+    "averaging scheme, because a slow node has no gradients in some steps; use bfloat16 (bf16), "
+    "which needs none")
 
 
 def _refuse_update_in_micro_batch(*_: object) -> None:
@@ -39,7 +45,8 @@ class Stepper:
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
-        self._hooks: list[RemovableHandle] = []  # that exist only during the micro-batches
+        self._hooks: list[RemovableHandle] = []  # that exist only during a part of a step
+        self._has_checked_scaler = bool(state.scalers)
         # A parameter whose version counter reveals a hand-written update inside a micro-batch.
         self._watched: torch.Tensor | None = None
         self._watched_version = 0
@@ -48,9 +55,7 @@ class Stepper:
         self._state.parameters.notice_changes()
         self._state.buffers_at_join.require_no_others()
         self._remove_hooks()
-        self._hooks += [optimizer.register_step_pre_hook(_refuse_update_in_micro_batch)
-                        for optimizer in self._state.optimizers
-                        if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
+        self._before_updates(_refuse_update_in_micro_batch)
         self._hooks += self._leaks.add_hooks()
         self._gradients.clear()
         if self._replica and self.engine.is_local:
@@ -93,6 +98,8 @@ class Stepper:
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
         self._remove_hooks()
+        if not self._has_checked_scaler:
+            self._before_updates(self._refuse_unregistered_scaler)
         if self._local_gradients:
             self._local_gradients.assign()
             self._local_gradients = None
@@ -112,6 +119,20 @@ class Stepper:
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
         self._remove_hooks()
+
+    def _refuse_unregistered_scaler(self, *_: object) -> None:
+        self._has_checked_scaler = True
+        if any(frame.f_code is torch.amp.GradScaler.step.__code__
+               and frame.f_locals["self"].is_enabled()
+               for frame, _ in traceback.walk_stack(sys._getframe())):
+            raise Error(NO_SCALER_IN_LOCAL_STEPS if self._replica else
+                        "join() was not given the GradScaler, so a new process would have another "
+                        "scale; pass state=[scaler]")
+
+    def _before_updates(self, hook: Callable[..., None]) -> None:
+        self._hooks += [optimizer.register_step_pre_hook(hook)
+                        for optimizer in self._state.optimizers
+                        if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
 
     def _remove_hooks(self) -> None:
         while self._hooks:
