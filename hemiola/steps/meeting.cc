@@ -89,8 +89,10 @@ void Meeting::compare_models(Outbox& out) {
   if (position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
     out.log(Level::warning,
             fmt::format("after {} steps the model of node {} differs from that of node {} and is "
-                        "replaced by it; machines with different processors or libraries round "
-                        "differently, so this run is not bitwise reproducible",
+                        "replaced by it, so this run is not bitwise reproducible; either the "
+                        "script has unregistered state, such as its own counter of steps or "
+                        "micro-batches (use the step's number, or state()), or the machines' "
+                        "processors or libraries round differently",
                         position_->steps_done, names_[need_state_.begin()->value].value,
                         names_[donor->value].value));
   }
