@@ -73,7 +73,7 @@ void ProgressDisplay::after_step(WorkerGeneration& generation, const Position::I
   if (const double seconds = generation.seconds_since_begin(); seconds > 0 && examples > 0) {
     live.samples_per_second = static_cast<double>(examples) / seconds;
     const double steps_left = (live.epochs - live.epoch + 1 - live.epoch_share) * loop.count;
-    if (live.epochs > 0)
+    if (live.epochs > 0 && loop.count < UINT32_MAX)  // the largest count stands for an unknown one
       live.seconds_left =
           steps_left * static_cast<double>(examples_in_step_) / live.samples_per_second;
   }
