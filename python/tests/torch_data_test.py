@@ -233,3 +233,33 @@ def test_equal_streams_give_one_model_and_a_single_other_example_ends_the_job(sc
     first, second = notes("weights")
     assert first == second
     assert "lower micro_batch_size to 1" in job.output
+
+
+def test_a_new_process_with_another_stream_fails_alone_and_local_steps_repeat_no_example():
+    job = Job(write_script("""
+        import os, torch, hemiola.torch
+        from framework_faults import kill_first_at, note
+        from jobs import wait_for_join_requests
+
+        is_wrong = os.path.islink("kill") and not os.path.exists("wrong")
+        if is_wrong:
+            note("wrong", True)
+        model = torch.nn.Linear(1, 1)
+        optimizer = torch.optim.SGD(model.parameters())
+        run = hemiola.torch.join(model, optimizer, scheme="gossip")
+        for step in run.loader(iter(range(is_wrong, 200)), 2):
+            if step.number == 5:
+                kill_first_at("kill")
+            if step.number in (20, 40):
+                wait_for_join_requests(step.number // 20)
+            for x in step:
+                model(x.float()).backward()
+                note("trained", x.item())
+            optimizer.step()
+        note("weights", model.weight.item())"""),
+        nodes=2, options=["--verbose"], env={"PYTHONPATH": str(Path(__file__).parent)})
+    assert job.wait() == 0 and "other examples" in job.output
+    first, second = notes("weights")
+    trained = notes("trained")
+    assert first == second and len(trained) == len(set(trained))
+    assert set(trained) >= set(range(80, 200))
