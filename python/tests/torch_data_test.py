@@ -64,6 +64,20 @@ def from_hugging_face(change=lambda data: data):
     return {"dataset": data, "collate_fn": lambda rows: [row.pop("x") for row in rows]}
 
 
+class Primed(Resumable):
+    """As in torchdata, a state_dict() before the first pass fixes where that pass begins."""
+
+    is_open, start = False, None
+
+    def state_dict(self):
+        self.start = None if self.is_open else self.state
+        return self.state
+
+    def __iter__(self):
+        self.state, self.start, self.is_open = self.start or self.state, None, True
+        return super().__iter__()
+
+
 DATA = {
     "indices": lambda: {"dataset": NUMBERS},
     "sampler": lambda: {"dataset": NUMBERS,
@@ -72,6 +86,7 @@ DATA = {
                               BatchSampler(DistributedSampler(NUMBERS, 1, 0), 4, False)},
     "stateless": lambda: {"dataset": Shuffled()},
     "stateful": lambda: {"dataset": Resumable()},
+    "primed": lambda: {"dataset": Primed()},
     "hugging_face": lambda: from_hugging_face(
         lambda data: data.map(lambda rows: rows, batched=True, batch_size=10)),
     "shuffle_buffer": lambda: from_hugging_face(lambda data: data.shuffle(1, buffer_size=20))}

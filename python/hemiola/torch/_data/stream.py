@@ -187,6 +187,8 @@ class Stream:
     def _catch_up(self, saved: _Position) -> _Reader:
         reader, cause = self._new_reader(saved.pass_number), "has no state_dict()"
         if saved.window_state and (own_state := _state_of(self._dataset)):
+            # torchdata's state_dict() prepares the next iterator, which would ignore a later load.
+            iter(self._dataset)
             attributes = getattr(self._dataset, "__dict__", {})
             own_attributes = dict(attributes)
             reader.start(saved.step, saved.window_state)
