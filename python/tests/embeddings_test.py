@@ -157,7 +157,7 @@ def test_ids_that_differ_from_the_predicted_ones_get_their_own_rows(join):
 
 def test_a_short_last_batch_is_not_cut_into_single_examples(join):
     loader = join(Embedding("e", 2)).loader(torch.arange(13), 8)
-    shares = _TablePass(loader, bytes(4)).shares(range(2), nodes=4)
+    shares = _TablePass(loader, bytes(4), 0).shares(range(2), nodes=4)
     assert [len(share.positions) for share in shares] == [2, 2, 2, 2, 2, 3]
 
 
