@@ -107,6 +107,15 @@ def test_leader_failures_and_joins_do_not_change_training_on_a_stream():
     assert notes("results") == [alone, alone] and logged("output") == logged("alone")
 
 
+def test_training_on_a_stream_continues_from_lightnings_own_checkpoints():
+    saver = pl.callbacks.ModelCheckpoint("all", "{step}", every_n_train_steps=2, save_top_k=-1)
+    expected = fit_alone(program.make(max_steps=14, callbacks=[saver]), program.OnStream())
+    for step in (6, 8):  # the end of a pass, and within one
+        resumed = fit_alone(program.make(max_steps=14), program.OnStream(),
+                            ckpt_path=f"all/step={step}.ckpt")
+        torch.testing.assert_close(resumed.state_dict(), expected.state_dict(), atol=0, rtol=0)
+
+
 def test_validations_keep_their_interval_across_passes_over_a_stream_of_whole_batches():
     steps, module = [], program.Classifier()
     loader = DataLoader(program.Stream(list(module.train_dataloader())), batch_size=None)

@@ -47,6 +47,13 @@ def cancel_resume(trainer: pl.Trainer) -> None:
         loop.on_iteration_done()
 
 
+def resume_after_last_batch(trainer: pl.Trainer) -> None:
+    """Lightning would skip an epoch if `ckpt_path` is from the last batch of a stream."""
+    loop = trainer.fit_loop.epoch_loop
+    if loop.restarted_on_train_batch_end and loop.batch_progress.is_last_batch:
+        loop.batch_progress.current.completed = trainer.num_training_batches  # causes a reset
+
+
 def _epoch_length(trainer: pl.Trainer) -> str:
     return f"{trainer.num_training_batches} batches in steps of {trainer.accumulate_grad_batches}"
 

@@ -192,7 +192,9 @@ class Strategy(SingleDeviceStrategy):
         # Lightning reads data of unknown length ahead, which would begin each step too early.
         trainer.fit_loop._data_fetcher.prefetch_batches = 0
         iter(trainer.fit_loop._data_fetcher)
-        if self._loop.begin() != 0:
+        if self._loop.begin() == 0:
+            _state.resume_after_last_batch(trainer)
+        else:
             _state.cancel_resume(trainer)
             # Lightning is about to start the job's current epoch as if it were new, which resets
             # its counters and calls hooks.
