@@ -4,7 +4,7 @@ The calls of self.log() in a micro-batch are captured, and their values are summ
 gradients. After the step every node logs the result, even one that has computed no micro-batch.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -14,7 +14,6 @@ from lightning.pytorch.utilities.data import extract_batch_size
 
 from .._core import Error
 from .._frameworks import patch_attributes
-from .._frameworks.collectives import Collectives
 
 _OPTIONS = ("prog_bar", "logger", "on_step", "on_epoch", "enable_graph", "add_dataloader_idx",
             "metric_attribute", "rank_zero_only")
@@ -73,47 +72,3 @@ def log_sum(trainer: pl.Trainer, description: Description, total: float, weight:
         value = total if description["reduce_fx"] == "sum" else total / weight
         tensor = torch.tensor(value, device=trainer.strategy.root_device)
         replay(trainer, trainer._results, (description, tensor, round(weight)))
-
-
-class StepValues:
-    """The values that the micro-batches of an exact step log.
-
-    Attributes:
-        known: The descriptions that all nodes know. For each, a micro-batch records a sum and a
-            weight. A value with a new description needs a separate exchange after the step.
-    """
-
-    def __init__(self) -> None:
-        self.known: list[Description] = []
-        self._new: dict[int, list[tuple[Description, float, float]]] = {}  # by micro-batch
-
-    def of_micro_batch(self, index: int, batch: Any, calls: list[Call]) -> list[float]:
-        """Returns the number of new descriptions, then a sum and a weight for each known one."""
-        values = [0.0] * (2 * len(self.known))
-        self._new[index] = []
-        for call in calls:
-            total, weight = sum_and_weight(call, batch)
-            if call[0] in self.known:
-                offset = 2 * self.known.index(call[0])
-                values[offset] += total
-                values[offset + 1] += weight
-            else:
-                self._new[index].append((call[0], total, weight))
-        return [len(self._new[index]), *values]
-
-    def log(self, trainer: pl.Trainer, means: Sequence[float], micro_batches: int,
-            collectives: Collectives) -> None:
-        """Logs the step's values, given the means of what of_micro_batch() has returned."""
-        sums = [mean * micro_batches for mean in means[1:]]
-        local_calls, self._new = self._new, {}
-        if means[0]:
-            for calls in collectives.exchange(local_calls, micro_batches).values():
-                for description, total, weight in calls:
-                    if description not in self.known:
-                        self.known.append(description)
-                        sums += [0.0, 0.0]
-                    offset = 2 * self.known.index(description)
-                    sums[offset] += total
-                    sums[offset + 1] += weight
-        for description, total, weight in zip(self.known, sums[::2], sums[1::2], strict=True):
-            log_sum(trainer, description, total, weight)

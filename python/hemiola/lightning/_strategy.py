@@ -20,11 +20,12 @@ from lightning.pytorch.trainer.states import TrainerFn
 from .. import torch as hemiola_torch
 from .._core import Error
 from .._frameworks.collectives import Collectives
+from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
 from ..torch._refusals import state_objects
 from . import _loggers, _state
-from ._logged_values import StepValues, capture
+from ._logged_values import capture, log_sum, sum_and_weight
 from ._refusals import check_local_steps, check_loops, check_trainer
 from ._tally import Tally, metrics_are_due
 from ._validation import SharedValidation, prepare_batch
@@ -128,7 +129,7 @@ class Strategy(SingleDeviceStrategy):
         self._loop: StepLoop | None = None
         self._validation: SharedValidation | None = None
         self._step: hemiola_torch.Step | None = None  # until training_step() has computed it
-        self._values = StepValues()
+        self._values = StepMetrics()
         self._tally = Tally()
         self._gradients: list[tuple[torch.Tensor, torch.Tensor | None]] = []
         self._before_first_step = ExitStack()
@@ -252,7 +253,9 @@ class Strategy(SingleDeviceStrategy):
         # A slow node may come to a local step without ever having had a micro-batch.
         loss, fraction_with_loss, *means = step.means or (0.0, 1.0)
         if not self._loop.is_local:
-            self._values.log(module.trainer, means, len(step), self._collectives)
+            sums = [mean * len(step) for mean in means]
+            for term in self._values.of_step(sums, len(step), self._collectives):
+                log_sum(module.trainer, *term)
         elif step.number == 0 or metrics_are_due(module.trainer):
             # The first step is included so that a monitored metric exists from the start.
             self._tally.add_up(module.trainer, self._collectives)
@@ -280,7 +283,8 @@ class Strategy(SingleDeviceStrategy):
             self._tally.add_micro_batch(batch, logged)
             values = []
         else:
-            values = self._values.of_micro_batch(step.micro_batch, batch, logged)
+            values = self._values.of_micro_batch(
+                step.micro_batch, [(call[0], *sum_and_weight(call, batch)) for call in logged])
         step.record(0 if loss is None else loss, loss is not None, *values)
 
     def backward(self, closure_loss: torch.Tensor, *arguments: Any, **options: Any) -> torch.Tensor:

@@ -14,6 +14,7 @@ import numpy as np
 from lightning.pytorch.callbacks import ModelCheckpoint, Timer
 
 from .._frameworks.collectives import Collectives
+from .._frameworks.named_sums import sum_tallies
 from ._logged_values import Call, Description, log_sum, sum_and_weight
 
 _EARLIER_STEPS, _LAST_STEP = 0, 1
@@ -38,13 +39,13 @@ class Tally:
     """What this node's micro-batches have logged since the last call of add_up().
 
     Attributes:
-        known: The descriptions that all nodes know, in the order in which they are summed.
+        known: The keys that all nodes know, in the order in which they are summed.
         has_pending_steps: Whether the job has taken a local step since that call. All nodes agree
             on this.
     """
 
     def __init__(self) -> None:
-        self.known: list[Description] = []
+        self.known: list[Any] = []
         self.has_pending_steps = False
         # A sum and a weight, both for the earlier steps and for the last one.
         self._sums: dict[Any, np.ndarray] = defaultdict(partial(np.zeros, (2, 2)))
@@ -63,20 +64,13 @@ class Tally:
         """Logs the sums of all nodes. It is a collective operation that averages no models."""
         if not self.has_pending_steps:
             return
-        while True:
-            new = [dict(key) for key in self._sums if dict(key) not in self.known]
-            local_sums = np.ravel([self._sums[_key(description)] for description in self.known])
-            some_are_new, *sums = collectives.sum([len(new), *local_sums])
-            if not some_are_new:
-                break
-            self.known += collectives.exchange({0: new} if new else {}, 1).get(0, [])
+        sums = sum_tallies(self._sums, self.known, collectives)
         self._sums.clear()
         self.has_pending_steps = False
-        for description, parts in zip(self.known, np.reshape(sums, (-1, 2, 2)).tolist(),
-                                      strict=True):
+        for key, parts in sums.items():
             # Both parts count for the epoch, and the later call gives the value of the step.
             for total, weight in parts:
-                log_sum(trainer, description, total, weight)
+                log_sum(trainer, dict(key), total, weight)
 
     def defer_time_based_callbacks(self, trainer: pl.Trainer) -> None:
         """The nodes must agree on their decisions, so they run only in steps with add_up()."""
