@@ -14,6 +14,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 COMMAND = [sys.executable, "-m", "hemiola"]
 os.environ["RAY_AUTH_TOKEN"] = secrets.token_hex()  # or Ray writes a token to the home folder
+os.environ["HF_HUB_DISABLE_TELEMETRY"] = "1"  # TRL reports each trainer
 
 
 @pytest.fixture(autouse=True)

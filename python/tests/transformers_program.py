@@ -11,6 +11,8 @@ from jobs import wait_for_join_requests
 
 from hemiola.transformers import Trainer
 
+TRACKERS = ["wandb", "mlflow", "tensorboard"]
+
 
 def texts(count, seed):
     """Sequences that count upwards, with unequal numbers of labels."""
@@ -116,9 +118,9 @@ class InterruptedTrainer(Trainer):
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["interrupt"]:
-        trainer = make(InterruptedTrainer)
+        trainer = make(InterruptedTrainer, report_to=TRACKERS)
     elif sys.argv[1:] == ["resume"]:
-        trainer = make()
+        trainer = make(report_to=TRACKERS)
     else:
         trainer = make(FailingTrainer, callbacks=[WaitForJoins()])
     note("results", result_of(trainer))

@@ -9,6 +9,7 @@ from pathlib import Path
 import framework_faults as faults
 import pytest
 import torch
+import tracked
 import transformers
 import transformers_program as program
 from framework_faults import notes, run_with_faults
@@ -126,6 +127,9 @@ def test_on_one_node_the_trainer_agrees_with_the_original_trainer(arguments):
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one(alone):
     resumed = faults.run_interrupted_and_resumed(program.__file__)
     assert resumed | {"seconds": 0} == alone | {"seconds": 0}
+    losses = [logs["loss"] for logs in alone["history"] if "loss" in logs]
+    assert [*tracked.only_run("loss").values()] == [pytest.approx(losses)] * 3
+    shutil.rmtree("output/runs")  # TensorBoard's
     assert files("output") == files("alone/output")
     assert notes("output/reported") == notes("alone/output/reported")
 
@@ -137,6 +141,24 @@ def test_the_trainer_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch()
     resumed = train_alone(program.make(output_dir="resumed", **arguments),
                           resume_from_checkpoint="output/checkpoint-8")
     torch.testing.assert_close(resumed.model.state_dict(), whole.model.state_dict(), atol=0, rtol=0)
+
+
+def test_on_a_stream_the_trainer_resumes_from_its_own_checkpoints_in_any_pass():
+    class Texts(torch.utils.data.IterableDataset):
+        def __iter__(self):
+            return iter(program.texts(14, seed=1))  # two steps
+
+    def train(**options):
+        trainer = program.make(max_steps=6, save_steps=1, save_total_limit=None,
+                               eval_on_start=False, load_best_model_at_end=False)
+        trainer.train_dataset = Texts()
+        assert train_alone(trainer, **options).state.num_input_tokens_seen == 3 * 14 * 12
+        return trainer.model.state_dict()
+
+    whole = train()
+    for step in (3, 4):  # a new job chooses its own fixed-point scale, so tiny values round anew
+        torch.testing.assert_close(train(resume_from_checkpoint=f"output/checkpoint-{step}"), whole,
+                                   atol=1e-7, rtol=0)
 
 
 def checkpoints(folder):

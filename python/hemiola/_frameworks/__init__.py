@@ -17,15 +17,20 @@ from typing import Any
 
 from .._core import Error
 
+# The releases of requirements/oldest.in and of requirements/all.in.
+TESTED_RELEASES = {"accelerate": ((1, 16), (1, 16)), "lightning": ((2, 6), (2, 6)),
+                   "transformers": ((5, 3), (5, 27)), "trl": ((1, 0), (1, 21))}
 
-def check_version(package: str, tested: tuple[int, int]) -> None:
+
+def check_version(package: str) -> None:
     """The adapters use private parts of the frameworks, which change between releases."""
+    oldest, newest = TESTED_RELEASES[package]
     installed = importlib.metadata.version(package)
     release = tuple(int(number) for number in installed.split(".")[:2])
-    remedy = f"pip install '{package}=={tested[0]}.{tested[1]}.*'"
-    if release < tested:
+    remedy = f"pip install '{package}>={oldest[0]}.{oldest[1]},<{newest[0]}.{newest[1] + 1}'"
+    if release < oldest:
         raise ImportError(f"{package} {installed} is too old for Hemiola: {remedy}")
-    if release > tested:
+    if release > newest:
         warnings.warn(f"Hemiola has not been tested with {package} {installed}; if it fails, "
                       f"{remedy}", stacklevel=3)
 

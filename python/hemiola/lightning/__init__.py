@@ -11,7 +11,7 @@ from .._base.optional import import_optional
 from .._frameworks import check_version
 
 import_optional("lightning", "hemiola.lightning")
-check_version("lightning", tested=(2, 6))
+check_version("lightning")
 
 from ._strategy import Strategy  # noqa: E402
 

@@ -1,6 +1,7 @@
 """Hugging Face's Trainer on unequal and unreliable machines, with the same result as on one.
 
     from hemiola.transformers import Trainer    # in place of: from transformers import Trainer
+    trainer = hemiola.transformers.adapt(SFTTrainer)(model, ...)    # for a library's subclass
 
 A batch of per_device_train_batch_size examples is a micro-batch, and gradient_accumulation_steps of
 them are one step of the whole job, however many nodes it has. On a slow network, pass
@@ -12,12 +13,13 @@ from .._frameworks import check_version
 
 for _package in ("torch", "accelerate", "transformers"):
     import_optional(_package, "hemiola.transformers")
-check_version("transformers", tested=(5, 27))
+check_version("transformers")
 
 from ..torch._environment import hide_launcher  # noqa: E402
 
 hide_launcher()
 
+from ._adapt import adapt  # noqa: E402
 from ._trainer import Trainer  # noqa: E402
 
-__all__ = ["Trainer"]
+__all__ = ["Trainer", "adapt"]

@@ -9,11 +9,15 @@ import math
 import os
 import time
 from collections.abc import Iterator, Mapping
+from contextlib import nullcontext
+from functools import partial
 from typing import Any
 
 import torch
 import transformers
+from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ExportableState
+from transformers.trainer_utils import has_length
 
 from .. import torch as hemiola_torch
 from .._core import Error
@@ -31,6 +35,8 @@ from ..torch._environment import launcher_visible
 from ..torch._refusals import state_objects
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
+from ._refusals import check_arguments, check_class, check_no_carried_state
+from ._subclass_metrics import SubclassMetrics
 from ._tally import Tally
 
 _STATE_FIELDS = ("global_step", "epoch", "num_input_tokens_seen", "total_flos", "best_metric",
@@ -41,27 +47,7 @@ _TRAINER_FIELDS = ("current_flos", "_tr_loss", "_total_loss_scalar", "_globalste
 # The suffixes of logged names that describe time and progress rather than the model.
 _NOT_METRICS = ("epoch", "_runtime", "_per_second", "_preparation_time", "total_flos", "train_loss",
                 "num_input_tokens_seen")
-_SHARDED = "every node needs the whole model and optimizer to take over from any other"
-
-
-def _check_arguments(args: transformers.TrainingArguments) -> None:
-    reject_unsupported({
-        "deepspeed": (args.deepspeed, _SHARDED),
-        "fsdp": (args.fsdp, _SHARDED),
-        "parallelism_config": (args.parallelism_config, _SHARDED),
-        "a process group": (args.world_size > 1, "Hemiola sums the gradients itself; import "
-                            "hemiola.transformers before you make the TrainingArguments"),
-        "auto_find_batch_size": (args.auto_find_batch_size, "a micro-batch must be the same on "
-                                 "all nodes; set per_device_train_batch_size"),
-        "ignore_data_skip": (args.ignore_data_skip, "skipping data takes no time; remove it"),
-        "push_to_hub": (args.push_to_hub, "every node would push; upload output_dir afterwards"),
-        "save_on_each_node": (args.save_on_each_node, "only the leader writes; use an output_dir "
-                              "that all nodes share"),
-        "enable_jit_checkpoint": (args.enable_jit_checkpoint, "Hemiola handles SIGTERM itself; "
-                                  "remove it"),
-        f"optim={args.optim.value!r}": (
-            "lomo" in args.optim.value or "layerwise" in args.optim.value,
-            "it updates the model before the gradients are summed; choose another optimizer")})
+_CHECKED_MICRO_BATCHES = 2  # in each process; the first may only create an attribute
 
 
 def _use_own_device(args: transformers.TrainingArguments) -> None:
@@ -69,6 +55,13 @@ def _use_own_device(args: transformers.TrainingArguments) -> None:
     if args.device.type != "cpu":
         args._setup_devices = args.distributed_state.device = hemiola_torch.device()
         args._n_gpu = 1
+
+
+def _position_in_stream(checkpoint: str) -> tuple[int, int]:
+    """Trainer would assume the first pass. Its `epoch` counts each pass as max_steps steps."""
+    state = transformers.TrainerState.load_from_json(os.path.join(checkpoint, TRAINER_STATE_NAME))
+    epoch, last_step = divmod(round(state.epoch * state.max_steps) - 1, state.max_steps)
+    return epoch, last_step + 1
 
 
 class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
@@ -90,16 +83,13 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def __init__(self, model: Any = None, args: transformers.TrainingArguments | None = None,
                  *others: Any, scheme: str = "exact", join_options: Mapping[str, Any] | None = None,
                  **options: Any) -> None:
-        reject_unsupported({f"{type(self).__name__}.get_batch_samples()": (
-            type(self).get_batch_samples is not transformers.Trainer.get_batch_samples,
-            "each node loads only its own micro-batches of a step; change the batches in the data "
-            "collator, and the loss in compute_loss()")})
+        check_class(type(self))
         args = args or transformers.TrainingArguments("tmp_trainer")  # as Trainer does
-        _check_arguments(args)
+        check_arguments(args)
         _use_own_device(args)
         super().__init__(model, args, *others, **options)
-        self._join_options = {"scheme": scheme, "seed": self.args.seed, **(join_options or {})}
-        self._user_state = state_objects(self._join_options.pop("state", ()))
+        self._join_options = {"scheme": scheme, **(join_options or {})}
+        self._micro_batches_computed = 0
         self._loop: StepLoop | None = None
         self._tally = Tally(self.args.logging_nan_inf_filter)
         self._steps_in_tally = 0  # the job's local steps since the tallies were last added up
@@ -132,32 +122,42 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._position = (epoch, batches // self.args.gradient_accumulation_steps)
         return 0, 0  # _run_epoch() skips the finished steps once it knows the job's position
 
-    def _prepare_for_training(self, max_steps: int, loader: Any, *arguments: Any) -> Any:
+    def _prepare_for_training(self, max_steps: int, loader: Any, checkpoint: str | None) -> Any:
         check_train_loader(loader)
         check_no_embeddings(self.model)
-        prepared = super()._prepare_for_training(max_steps, loader, *arguments)
+        prepared = super()._prepare_for_training(max_steps, loader, checkpoint)
         self._start_time, self._planned_steps = time.time(), max_steps
-        steps_per_epoch = math.ceil(len(loader) / self.args.gradient_accumulation_steps)
-        self._epoch_length = f"{steps_per_epoch} steps"
+        batches = len(loader) if has_length(loader) else math.inf
+        if checkpoint and self.state.global_step and batches == math.inf:
+            self._position = _position_in_stream(checkpoint)
+        self._epoch_length = ("unknown length" if batches == math.inf else
+                              f"{math.ceil(batches / self.args.gradient_accumulation_steps)} steps")
+        self._subclass_metrics = SubclassMetrics(self)
         self._tr_loss = torch.zeros((), device=self.args.device)
         self._total_loss_scalar = self._globalstep_last_logged = 0
         self._initial_global_step = self._initial_num_input_tokens_seen = 0
-        state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
-        state += [self.accelerator.scaler] if self.accelerator.scaler else []
-        state += self._user_state
-        with launcher_visible():
-            self.run = hemiola_torch.join(self.model, self.optimizer.optimizer, state=state,
-                                          **self._join_options)
+        self.run = self._join()
         reject_unsupported({f"optim={self.args.optim.value!r} under an averaging scheme": (
             self.run.averages and "schedule_free" in self.args.optim.value,
             "it keeps a second model, which is not averaged; choose another optimizer")})
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._attach_collectives(Collectives(self.run, self._on_writer_change))
+        # On the instance, this encloses the log() of every subclass.
+        self.__dict__["log"] = partial(self._subclass_metrics.log_with_totals, self.log)
         seed = self.args.seed if self.args.data_seed is None else self.args.data_seed
-        self._loop = StepLoop(self.run, loader, batches_per_epoch=len(loader),
+        self._loop = StepLoop(self.run, loader, batches_per_epoch=batches,
                               accumulation=self.args.gradient_accumulation_steps,
                               max_steps=max_steps, seed=seed)
         return prepared
+
+    def _join(self) -> hemiola_torch.Run:
+        options = {"seed": self.args.seed, **self._join_options}
+        state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
+        state += [self.accelerator.scaler] if self.accelerator.scaler else []
+        state += [self.ref_model] if getattr(self.args, "sync_ref_model", False) else []  # in TRL
+        state += state_objects(options.pop("state", ()))
+        with launcher_visible():
+            return hemiola_torch.join(self.model, self.optimizer.optimizer, state=state, **options)
 
     def _run_epoch(self, *, epoch: int, **options: Any) -> None:
         self._position = max(self._position, (epoch, 0))
@@ -170,20 +170,20 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             self.control.should_training_stop = True
             return
         self._planned_steps = self.state.max_steps
-        if epoch < self._position[0]:
-            return
         steps_done = self._position[1]
+        if epoch < self._position[0] or not self._loop.micro_batch_count(epoch, steps_done):
+            return
         if steps_done:
             with self._collectives.local(), self._loop.undoing_changes():
                 self._begin_epoch()
         else:
             self._begin_epoch()
         options.update(
+            train_dataloader=torch.utils.data.DataLoader([]),  # iter() would restart a stream
             epochs_trained=epoch, resume_from_checkpoint="the job" if steps_done else None,
             steps_trained_in_current_epoch=steps_done * self.args.gradient_accumulation_steps)
         with patch_attributes(self, get_batch_samples=self._begin_step,
                               training_step=self._compute_step,
-                              get_resumed_dataloader=lambda loader, batches: loader,
                               _load_rng_state=lambda checkpoint: None,
                               floating_point_ops=lambda inputs: 0,
                               _track_num_input_tokens=lambda inputs: None):
@@ -201,6 +201,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                       num_items_in_batch: None) -> torch.Tensor:
         if step is None:
             return torch.zeros((), device=self.args.device)
+        if self._loop.is_last(self._position[0], step.index):
+            self.control.should_epoch_stop = True  # Trainer does not know a stream's length
         model.train()
         self.optimizer.train()  # a schedule-free optimizer changes the parameters in this call
         with patch_attributes(self, current_gradient_accumulation_steps=1):
@@ -209,9 +211,12 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         if self._loop.is_local:
             self._steps_in_tally += 1
             return torch.zeros((), device=self.args.device)
-        loss, operations, tokens = step.means
-        self.current_flos += float(round(operations * step.total_weight))
-        self.state.num_input_tokens_seen += round(tokens * step.total_weight)
+        loss, *means = step.means
+        operations, tokens, *sums = (mean * step.total_weight for mean in means)
+        self.current_flos += float(round(operations))
+        self.state.num_input_tokens_seen += round(tokens)
+        metrics = self._subclass_metrics
+        metrics.add(metrics.step.of_step(sums, len(step), self._collectives))
         return torch.full((), loss, device=self.args.device)
 
     def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
@@ -225,18 +230,28 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         # Trainer takes the mean over the labels of the whole batch if it can count them, and
         # otherwise the mean over the micro-batches.
         labels = self._get_num_items_in_batch([inputs], self.args.device)
-        weight = 1.0 if labels is None or self.loss_is_scaled_for_ga is False else float(labels)
-        loss = cls.training_step(self, model, inputs, labels if labels is None else labels.clamp(1))
-        step.weight(weight)
-        step.record(loss, operations / max(weight, 1), tokens / max(weight, 1))
+        is_unscaled = getattr(self, "loss_is_scaled_for_ga", None) is False  # since release 5.19
+        weight = 1.0 if labels is None or is_unscaled else float(labels)
+        self._micro_batches_computed += 1
+        is_checked = self._micro_batches_computed <= _CHECKED_MICRO_BATCHES
+        with check_no_carried_state(self) if is_checked else nullcontext():
+            loss, terms = self._subclass_metrics.capture(lambda: cls.training_step(
+                self, model, inputs, labels if labels is None else labels.clamp(1)))
+        sums = [operations, tokens]
         if self._loop.is_local:
             self._tally.add_micro_batch(loss.item(), weight, operations, tokens)
+            self._subclass_metrics.add_to_tally(terms)
+        else:
+            sums += self._subclass_metrics.step.of_micro_batch(step.micro_batch, terms)
+        step.weight(weight)
+        step.record(loss, *(value / max(weight, 1) for value in sums))
 
     def _add_up_tallies(self) -> None:
         """Gives Trainer the whole job's loss and counts of the local steps since the last call."""
         if not self._steps_in_tally:
             return
         totals = self._tally.add_up(self._collectives)
+        self._subclass_metrics.add_up_tallies(self._collectives)
         if totals.loss is not None:
             self._last_mean_loss = totals.loss
         self._tr_loss += self._last_mean_loss * self._steps_in_tally
@@ -271,14 +286,16 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _progress(self) -> list[Any]:
         return [{name: getattr(self.state, name) for name in _STATE_FIELDS},
                 {name: getattr(self, name) for name in _TRAINER_FIELDS},
+                self._subclass_metrics.state_dict(),
                 save_each(self._stateful_callbacks(),
                           lambda callback: callback.state().get("attributes", {}))]
 
     def _restore_progress(self, progress: list[Any]) -> None:
-        state_fields, trainer_fields, callbacks = progress
+        state_fields, trainer_fields, metrics, callbacks = progress
         require_same_epoch_length(trainer_fields["_epoch_length"], self._epoch_length)
         self.state.__dict__.update(state_fields)
         self.__dict__.update(trainer_fields)
+        self._subclass_metrics.load_state_dict(metrics)
         for callback, attributes in pair_with_saved(self._stateful_callbacks(), callbacks):
             vars(callback).update(attributes)
 
