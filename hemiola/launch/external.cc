@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <chrono>
+#include <optional>
 #include <sstream>
 
 #include "hemiola/error.h"
@@ -10,6 +12,42 @@
 #include "hemiola/net/socket.h"
 
 namespace hemiola {
+namespace {
+
+// Empty if there is no default route. Only that leads to addresses reserved for documentation.
+std::string own_host_on_default_route() {
+  for (const char* anywhere : {"203.0.113.1", "2001:db8::1"}) {
+    try {
+      return net::own_host_towards(anywhere);
+    } catch (const Error&) {
+      continue;
+    }
+  }
+  return "";
+}
+
+// Kubernetes publishes a pod's name only some time after the pod has started, and withdraws it
+// while the pod is replaced. A node with a store need not wait for that: it finds a running job
+// through the store, and otherwise looks the name up whenever it dials.
+std::optional<net::SocketAddress> look_up_node_0(const net::Address& rendezvous,
+                                                 const EngineConfig& config, EventStream& events) {
+  const auto deadline = std::chrono::steady_clock::now() +
+                        std::chrono::duration<double>(config.cluster.join_timeout.seconds());
+  for (bool is_first_try = true;; is_first_try = false) {
+    try {
+      return net::resolve(rendezvous).front();
+    } catch (const Error& error) {
+      if (config.has_external_store() && !own_host_on_default_route().empty()) return std::nullopt;
+      if (std::chrono::steady_clock::now() >= deadline) {
+        throw Error(error.what(), ErrorCode::unavailable);
+      }
+      if (is_first_try) events.log(Level::warning, std::string(error.what()) + "; trying again");
+    }
+    ::sleep(1);
+  }
+}
+
+}  // namespace
 
 Environment environment() {
   Environment all;
@@ -58,8 +96,8 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   place.precedes_job = !launched.later;
   if (launched.rendezvous.empty()) return place;
   const net::Address rendezvous = net::Address::parse(launched.rendezvous);
-  const net::SocketAddress at = net::resolve(rendezvous).front();
-  const bool local = at.is_local();
+  const std::optional<net::SocketAddress> at = look_up_node_0(rendezvous, config, events);
+  const bool local = at && at->is_local();
   if (!config.connections.secret_file.empty()) {
     place.secret = read_secret_file(config.connections.secret_file);
   } else if (local) {
@@ -70,13 +108,16 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
         "read as `cluster.secret_file`");
   }
   place.rendezvous = launched.rendezvous;
-  const std::string own_host = local ? "127.0.0.1" : net::own_host_towards(rendezvous.host);
-  const std::string listen_host = local                     ? "127.0.0.1"
-                                  : own_host.front() == '[' ? "[::]"
-                                                            : "0.0.0.0";
+  const std::string own_host = local ? "127.0.0.1"
+                               : at  ? net::own_host_towards(net::Address::parse(at->text()).host)
+                                     : own_host_on_default_route();
+  const std::string listen_host = local                       ? "127.0.0.1"
+                                  : own_host.starts_with('[') ? "[::]"
+                                                              : "0.0.0.0";
   const bool listens_at_rendezvous = launched.rank == 0 && !launched.later;
-  if (listens_at_rendezvous && !local &&
-      at.text() != "tcp:" + own_host + ":" + std::to_string(rendezvous.port)) {
+  const bool name_leads_elsewhere =
+      at && at->text() != "tcp:" + own_host + ":" + std::to_string(rendezvous.port);
+  if (listens_at_rendezvous && !local && name_leads_elsewhere) {
     events.log(Level::warning, launched.rendezvous + " is not on this machine, which is " +
                                    own_host +
                                    ": unless it is forwarded here, the other nodes will not "
@@ -87,8 +128,9 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   // A machine's own name may stand for another loopback address, such as 127.0.1.1 on Debian, and
   // the other nodes connect to that one.
   if (listens_at_rendezvous && local) {
-    place.listen = at.text();
-    const bool is_meant_as_local = rendezvous.host == "localhost" || at.text() == rendezvous.text();
+    place.listen = at->text();
+    const bool is_meant_as_local =
+        rendezvous.host == "localhost" || at->text() == rendezvous.text();
     if (!config.connections.secret_file.empty() && !is_meant_as_local) {
       events.log(Level::warning,
                  rendezvous.host +
@@ -96,7 +138,9 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
                      "find node 0; use its address in the network instead");
     }
   }
-  place.host = listens_at_rendezvous ? rendezvous.host : own_host;
+  // A store gets an address if possible, so that later nodes can join without the name.
+  const bool keeps_name = name_leads_elsewhere || !config.has_external_store();
+  place.host = listens_at_rendezvous && keeps_name ? rendezvous.host : own_host;
   return place;
 }
 

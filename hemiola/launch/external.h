@@ -20,7 +20,8 @@ void check_connection_options(const EngineConfig& config, bool launched);
 std::vector<NamedSetting> settings_from_environment(const Environment& environment);
 
 // Without `cluster.secret_file`, all nodes must be on one machine, where they share their user's
-// secret (secret.h). Warnings go to `events`. Throws Error.
+// secret (secret.h). Warnings go to `events`. May wait `cluster.join_timeout_s` for the name of
+// node 0 to become known. Throws Error.
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
                          EventStream& events);
 

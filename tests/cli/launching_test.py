@@ -464,6 +464,75 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         etcd.stop()
 
 
+class IndexedJob:
+    """Processes in place of pods, in a network of their own where pod 0 has no name at first."""
+
+    SETUP = """ip link set lo up; ip address add 10.0.0.1 dev lo; ip route add default dev lo
+        mount --bind hosts /etc/hosts; mount --bind nsswitch.conf /etc/nsswitch.conf
+        echo ready; exec cat"""
+
+    def __init__(self, hemiola):
+        self.hemiola, self.pods = hemiola, []
+        self.publish_name(False)
+        hemiola.write("nsswitch.conf", "hosts: files\n")
+        os.chmod(hemiola.write("secret", "0123456789abcdef0123456789abcdef"), 0o400)
+        self.network = subprocess.Popen(["unshare", "-nm", "sh", "-ec", self.SETUP],
+                                        cwd=hemiola.folder, stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE)
+        assert self.network.stdout.readline()
+
+    def publish_name(self, published):
+        self.hemiola.write("hosts", "10.0.0.1 job-0.job\n" if published else "")
+
+    def start(self, index, *args):
+        self.pods.append(subprocess.Popen(
+            ["nsenter", f"--target={self.network.pid}", "-n", "-m", "-w", self.hemiola.program,
+             "train", self.hemiola.job, "--nodes=2", "--rendezvous=tcp:job-0.job:29400",
+             "cluster.secret_file=secret", EVENTS, *args],
+            env=self.hemiola.environment({"JOB_COMPLETION_INDEX": str(index)}), text=True,
+            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+        return self.pods[-1]
+
+
+@pytest.fixture(name="indexed_job")
+def indexed_job_in_a_namespace(hemiola):
+    if subprocess.run(["unshare", "-nm", "true"], check=False).returncode != 0:
+        pytest.skip("namespaces need root")
+    job = IndexedJob(hemiola)
+    yield job
+    for process in [*job.pods, job.network]:
+        kill_and_wait(process)
+
+
+def test_pods_wait_for_the_name_of_pod_0(hemiola, indexed_job):
+    pods = [indexed_job.start(index, *SMALL) for index in range(2)]
+    hemiola.wait_for_event(pods[0], "log", lambda event: "job-0.job" in event["text"])
+    indexed_job.publish_name(True)
+    stderr = [pod.communicate(timeout=60)[1] for pod in pods]
+    assert [pod.returncode for pod in pods] == [0, 0], stderr
+    check_complete_run(hemiola.summary(), nodes=2)
+
+
+@pytest.mark.parametrize("store", [[], ["cluster.membership_dir=members"]])
+def test_a_name_that_stays_unknown_gives_the_retry_code(indexed_job, store):
+    pod = indexed_job.start(1, "cluster.join_timeout_s=1", *store)
+    stderr = pod.communicate(timeout=60)[1]
+    assert pod.returncode == 75 and "job-0.job" in stderr, stderr
+
+
+def test_with_a_store_pods_join_while_pod_0_has_no_name(hemiola, indexed_job):
+    args = [*LONG, *STALL_1MS, "--max-nodes=3", "cluster.membership_dir=members"]
+    indexed_job.publish_name(True)
+    pods = [indexed_job.start(index, *args) for index in range(2)]
+    hemiola.wait_for_event(pods[0], "epoch_finished")
+    indexed_job.publish_name(False)
+    hemiola.wait_for_nodes(indexed_job.start(2, *args), nodes=3)
+    pods[0].kill()
+    hemiola.wait_for_nodes(indexed_job.start(0, *args), nodes=3, nodes_lost=1)
+
+
+# ---- etcd
+
 def test_a_leader_that_was_frozen_until_the_job_ended_does_not_continue_alone(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
