@@ -1,6 +1,5 @@
 """Turns nested values with tensors into bytes and back, without pickle."""
 
-import base64
 import json
 from collections import Counter
 from collections.abc import Callable, Mapping
@@ -43,14 +42,8 @@ class StateAtEachStep:
     """
 
     def __init__(self, get: Callable[[], Any], restore: Callable[[Any], None]) -> None:
-        self._get = get
-        self._restore = restore
-
-    def state_dict(self) -> dict[str, str]:
-        return {"packed": base64.b64encode(pack(self._get())).decode()}
-
-    def load_state_dict(self, state: dict[str, str]) -> None:
-        self._restore(unpack(base64.b64decode(state["packed"])))
+        self.state_dict = get
+        self.load_state_dict = restore
 
 
 class StateWithModel:
