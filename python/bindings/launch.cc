@@ -96,6 +96,7 @@ void bind_launch(nb::module_& m) {
         return nb::bytes(message.data(), message.size());
       });
   m.def("describe_work", [](const std::string& detail) { WorkReporter(0).describe(detail); });
+  m.def("note_repeatable_work", [] { WorkReporter(0).set_in_collective(true); });
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
   m.attr("no_membership") = nb::bytes(none.data(), none.size());

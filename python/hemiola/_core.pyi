@@ -241,5 +241,7 @@ class WorkNotes:
     def report(self) -> bytes: ...
 def describe_work(detail: str, /) -> None:
     """Adds to the name of the current micro-batch or block, in case the process ends in it."""
+def note_repeatable_work() -> None:
+    """Tells the supervisor that a survivor would repeat the code up to the next collective call."""
 def failure_report(reason: str, /) -> bytes:
     """The message with which a node reports a failure."""

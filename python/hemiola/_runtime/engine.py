@@ -9,7 +9,7 @@ import functools
 import os
 import sys
 import traceback
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator
 from typing import Any
 
 from .. import _core
@@ -21,8 +21,8 @@ from .remote_checkpoints import RemoteCheckpoints
 # These are raised as Error, with a traceback. All other codes become JobEnded.
 USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
 
-# After a `break`, any of these calls may make the engine record the loop as finished.
-_CALLS_THAT_CONFIRM_A_BREAK = frozenset({
+# These may involve the other nodes. After a `break`, they may record the loop as finished.
+_COLLECTIVE_CALLS = frozenset({
     "barrier", "blocks", "checkpoint", "count_rows", "finish", "log", "next", "once", "owned_keys",
     "push", "push_tables", "save", "step", "steps", "sum"})
 
@@ -110,7 +110,8 @@ class Engine:
         self._history: list[dict[str, float]] = []  # close() saves this and `_folder`
         self._folder = ""
         self._ending: BaseException | None = None
-        self._errors_at_break: list[Exception] = []
+        self.before_next_collective: Callable[[], None] | None = None
+        self._postponed_errors: list[Exception] = []
         # For the loops that are open, and for those that have just been left early: the exception
         # that was already being handled when the loop began, by the number of the loop.
         self._open_loops: dict[int, BaseException | None] = {}
@@ -158,11 +159,14 @@ class Engine:
                         "it needs from the events")
         if method == "finish":  # it leaves all loops
             self._left_loops |= self._open_loops
-        if self._left_loops and method in _CALLS_THAT_CONFIRM_A_BREAK:
+        if self._left_loops and method in _COLLECTIVE_CALLS:
             self._confirm_break()
+        if self.before_next_collective and method in _COLLECTIVE_CALLS:
+            action, self.before_next_collective = self.before_next_collective, None
+            action()
         try:
-            if self._errors_at_break:
-                raise self._errors_at_break.pop()
+            if self._postponed_errors:
+                raise self._postponed_errors.pop()
             return getattr(worker, method)(*arguments)
         except BaseException as error:
             if worker.callback_failed():  # the exception has interrupted an engine operation
@@ -190,13 +194,21 @@ class Engine:
                 self._worker.leave(number)
 
     def settle_break(self) -> None:
-        """Writes the checkpoint of a certain `break`. A closing generator cannot raise."""
+        """Writes the checkpoint of a certain `break`."""
         self._left_loops.clear()
-        try:
+        with self.postponing_errors():
             if self._worker and self.is_open:
                 self._worker.log([])
+
+    @contextlib.contextmanager
+    def postponing_errors(self) -> Iterator[None]:
+        """For a closing generator, which cannot raise. The next call raises instead."""
+        try:
+            yield
+        except JobEnded as ended:  # the script may make no further call
+            _core.override_exit_code(ended.code)
         except Exception as error:
-            self._errors_at_break.append(error)
+            self._postponed_errors.append(error)
 
     def _confirm_break(self) -> None:
         """Fails this node if an exception has left a loop, which a generator takes for a break."""

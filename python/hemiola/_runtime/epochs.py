@@ -9,7 +9,7 @@ from types import FrameType
 from .engine import Engine
 
 
-def _is_at_break(frame: FrameType | None) -> bool:
+def is_at_break(frame: FrameType | None) -> bool:
     """Whether the caller of a generator is dropping its `for` loop's iterator, which cannot raise.
 
     If this misses a break, the checkpoint merely waits for the script's next call.
@@ -39,6 +39,6 @@ class Epochs:
         try:
             yield from self._loop(self._count)
         except GeneratorExit:
-            if _is_at_break(sys._getframe()):
+            if is_at_break(sys._getframe()):
                 self._engine.settle_break()
             raise
