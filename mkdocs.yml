@@ -74,6 +74,7 @@ nav:
       - Train a PyTorch model:
           - The training loop: python/pytorch.md
           - Trainer and Lightning: python/frameworks.md
+          - Accelerate: python/accelerate.md
           - GPUs: python/gpus.md
           - Slow networks: python/local-steps.md
           - Which scheme for which link: guides/slow-links.md

@@ -12,7 +12,7 @@ from conftest import ROOT, ratings
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs/python").glob("*.md"))]
 TORCH_PAGES = [page for page in PAGES if re.search(  # torch_pages_test.py runs these
-    r"(?m)^(import|from) hemiola\.(torch|transformers|lightning)", page.read_text())]
+    r"(?m)^(import|from) hemiola\.(torch|accelerate|transformers|lightning)", page.read_text())]
 OTHER_PAGES = [page for page in PAGES
                if page not in TORCH_PAGES and page.name != "ray.md"]  # ray_test.py runs that
 

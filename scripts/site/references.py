@@ -23,6 +23,7 @@ def pages(root, program):
 
 
 PYTHON_MODULES = {"hemiola": "__init__.py", "hemiola.torch": "torch/__init__.py",
+                  "hemiola.accelerate": "accelerate/__init__.py",
                   "hemiola.transformers": "transformers/__init__.py",
                   "hemiola.lightning": "lightning/__init__.py", "hemiola.ray": "ray/__init__.py"}
 

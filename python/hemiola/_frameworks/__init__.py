@@ -1,4 +1,4 @@
-"""What the adapters for Hugging Face's Trainer and for Lightning have in common.
+"""What the adapters for Hugging Face's Trainer, Accelerate and Lightning have in common.
 
 Every node runs the framework's whole loop as if it were alone. The adapters replace the
 micro-batches of a step, the batches of an evaluation, and the writing of files.

@@ -1,13 +1,14 @@
 """Makes exact or local steps from a framework's DataLoader, whose batches become micro-batches.
 
-Only the DataLoader's sampler or stream is iterated, so any node can load any micro-batch. The whole
-training is one loop of the engine, so a new process learns the job's step before the framework
-needs it.
+Only the DataLoader's sampler or stream is iterated, so any node can load any micro-batch. If the
+framework counts the epochs, the whole training is one loop of the engine, so a new process learns
+the job's step before the framework needs it.
 """
 
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any, cast
 
 import torch
@@ -131,7 +132,7 @@ class _Epoch:
 
 
 class StepLoop:
-    """The engine's single loop over all training steps, driven by the framework's own loops."""
+    """The engine's loop over the training steps, driven by the framework's own loops."""
 
     def __init__(self, run: Run, loader: Any, *, batches_per_epoch: float, accumulation: int,
                  max_steps: float, seed: int) -> None:
@@ -149,14 +150,19 @@ class StepLoop:
                 loader.dataset, _batching_of_stream(loader, batches_per_epoch, accumulation),
                 derive_key(seed), run._random_state, loader.num_workers))
         self._max_steps = int(min(max_steps, MAX_STEPS))
-        self._steps = self._run._stepper.engine.steps(
-            self._max_steps,
+        self._new_loop = partial(
+            self._run._stepper.engine.steps, self._max_steps,
             f"{_describe_batches(loader)}, {batches_per_epoch} batches in an epoch and "
             f"{accumulation} in a step, seed={seed}")
-        self._index: int | None = None  # the step that has begun, until take() returns it
+        self.restart()
         self._taken_index: int | None = None
         self._epoch_number: int | None = None
         self._epoch: _Epoch | None = None
+
+    def restart(self) -> None:
+        """After close(), for a framework that has a loop in each of Run.epochs()."""
+        self._steps = self._new_loop()
+        self._index: int | None = None  # the step that has begun, until take() returns it
 
     @property
     def is_local(self) -> bool:

@@ -1,0 +1,214 @@
+"""Accelerate as in a single process, except for the training data, backward() and the output."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+from typing import Any, NoReturn
+
+import accelerate
+import torch
+from accelerate.utils import recursively_apply
+
+from .. import torch as hemiola_torch
+from .._base.arrays import whole_number
+from .._core import Error
+from .._frameworks import reject_unsupported
+from .._frameworks.collectives import NotShareable
+from .._frameworks.step_loop import check_no_embeddings, check_train_loader
+from .._runtime.epochs import Epochs
+from ..torch._environment import launcher_visible
+from ..torch._refusals import state_objects
+from ._output import SingleWriter
+from ._training import Training
+
+_SHARDING_OPTIONS = ("deepspeed_plugin", "deepspeed_plugins", "fsdp_plugin", "megatron_lm_plugin",
+                     "torch_tp_plugin", "parallelism_config")
+_OWN_RESUME = ("the script's own resuming cannot tell the job its step; continue with `hemiola run "
+               "--resume`, or load only the weights to start a new job from them")
+
+
+class Accelerator(SingleWriter):
+    """accelerate.Accelerator as a node of a Hemiola job. It takes the same arguments, and two more.
+
+    The first DataLoader that is prepared has the training data. Every node goes through all batches
+    of the others. `num_processes` is 1, so that no schedule depends on the number of nodes.
+
+    Args:
+        scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
+        join_options: Further arguments of hemiola.torch.join(), such as `seed` or `folder`.
+
+    Attributes:
+        run: The hemiola.torch.Run, from the call of epochs() on.
+        step_loss: The mean loss of the last step that this process has seen, or None. After a local
+            step it covers only this node's micro-batches.
+    """
+
+    run: hemiola_torch.Run | None = None
+    step_loss: float | None = None
+
+    def __init__(self, *arguments: Any, scheme: str = "exact",
+                 join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
+        reject_unsupported({name: (options.get(name), "every node needs the whole model and "
+                                   "optimizer to take over from any other")
+                            for name in _SHARDING_OPTIONS})
+        super().__init__(*arguments, **options)
+        reject_unsupported({
+            "a process group": (self.distributed_type != accelerate.DistributedType.NO,
+                                "Hemiola sums the gradients itself; import hemiola.accelerate "
+                                "before you use Accelerate, and start with `hemiola run`"),
+            "sync_with_dataloader=False": (not self.gradient_state.sync_with_dataloader,
+                                           "a step cannot span two epochs; remove it"),
+            "save_on_each_node": (self.project_configuration.save_on_each_node,
+                                  "only the leader writes; remove it")})
+        if self.device.type != "cpu":  # Accelerate would take the first one in every process
+            self.state.device = accelerate.PartialState().device = hemiola_torch.device()
+        self._join_options = {"scheme": scheme, **(join_options or {})}
+
+    def epochs(self, count: int | None = None) -> Iterable[int]:
+        """Joins the job, and returns its one loop over epochs, as hemiola.Run.epochs() does.
+
+        What has been prepared or registered for checkpointing by now is the job's state.
+        """
+        if count is not None:
+            count = whole_number(count, "the number of epochs", most=2**31 - 1)
+        training = self._training or self._join()
+        return Epochs(training.run._engine, training.epochs, count)
+
+    @property
+    def steps_done(self) -> int:
+        """The job's optimizer steps so far. It grows in the backward() that sets sync_gradients."""
+        if self._training and (iterations := self._training.iterations):
+            return iterations.step.number + iterations.is_complete
+        return self.run.steps_done if self.run else 0
+
+    def prepare_data_loader(self, data_loader: Any, *arguments: Any, **options: Any) -> Any:
+        if self._dataloaders or self._training:
+            return super().prepare_data_loader(data_loader, *arguments, **options)
+        check_train_loader(data_loader)
+        self._training_data = data_loader
+        return _TrainingLoader(
+            self, super().prepare_data_loader(data_loader, *arguments, **options))
+
+    def prepare_optimizer(self, *arguments: Any, **options: Any) -> Any:
+        self._require_not_joined("an optimizer")
+        return super().prepare_optimizer(*arguments, **options)
+
+    def prepare_scheduler(self, scheduler: Any) -> Any:
+        self._require_not_joined("a scheduler")
+        return super().prepare_scheduler(scheduler)
+
+    def register_for_checkpointing(self, *objects: Any) -> None:
+        """Also makes the objects a part of the job's state, which a joining node gets."""
+        self._require_not_joined("an object")
+        super().register_for_checkpointing(*objects)
+
+    def accumulate(self, *models: Any) -> AbstractContextManager[None]:
+        """Does nothing, because only backward() can tell whether a step is complete."""
+        return nullcontext()
+
+    def backward(self, loss: torch.Tensor, **options: Any) -> None:
+        """Contributes a micro-batch. After this node's last one, sync_gradients is true."""
+        if not (self._training and (iterations := self._training.iterations)):
+            raise Error("accelerator.backward() needs a loop over the first prepared DataLoader "
+                        "inside `for epoch in accelerator.epochs(n)`")
+        if self.gradient_accumulation_steps != self._training.accumulation:
+            raise Error("gradient_accumulation_steps has changed, but it determines the job's "
+                        "steps; set it before accelerator.epochs()")
+        # Accelerate divides by the full number of micro-batches even in an epoch's short last step.
+        scaled = loss * (len(iterations.step) / self.gradient_accumulation_steps)
+        if self.scaler:
+            scaled = self.scaler.scale(scaled)
+        iterations.backward(loss, lambda: scaled.backward(**options))
+        if iterations.is_complete:
+            self.step_loss = iterations.step.loss
+
+    def gather(self, tensor: Any) -> Any:
+        """Returns the leader's values, so that all nodes decide alike even if they round otherwise.
+
+        Values of a training iteration, and tensors of more than 2 MiB, are returned as they are.
+        """
+        training = self._training
+        if not training or (training.iterations and not training.iterations.is_evaluating):
+            return tensor
+
+        def from_leader(own: torch.Tensor) -> torch.Tensor:
+            with suppress(NotShareable):
+                while True:
+                    held = {0: own} if training.main_process.is_leader() else {}
+                    if received := training.collectives.exchange(held, 1):
+                        return received[0].to(own.device)
+            return own
+
+        return recursively_apply(from_leader, tensor)
+
+    def reduce(self, *arguments: Any, **options: Any) -> Any:
+        return self.gather(super().reduce(*arguments, **options))
+
+    def check_trigger(self) -> bool:
+        """Whether any node has called set_trigger(). It is false until the step is complete."""
+        if not self._training:
+            return super().check_trigger()
+        if self._training.is_in_micro_batch:
+            return False
+        is_set = bool(self.flag_tensor)
+        self.flag_tensor: torch.Tensor | None = None
+        return bool(self._training.collectives.any(is_set))
+
+    def wait_for_everyone(self) -> None:
+        """Also averages the models after local steps. It does nothing until a step is complete."""
+        if self._training and not self._training.is_in_micro_batch:
+            self._training.main_process.meet()
+
+    def load_state(self, *arguments: Any, **options: Any) -> None:
+        if not self._training:
+            raise Error(_OWN_RESUME)
+        super().load_state(*arguments, **options)
+
+    def skip_first_batches(self, *arguments: Any, **options: Any) -> NoReturn:
+        raise Error(_OWN_RESUME)
+
+    def _join(self) -> Training:
+        if not (self._models and self._optimizers and self._dataloaders):
+            raise Error("pass the model, the optimizer and the DataLoader to prepare() before "
+                        "accelerator.epochs()")
+        models = [getattr(model, "_orig_mod", model) for model in self._models]
+        model = models[0] if len(models) == 1 else torch.nn.ModuleList(models)
+        check_no_embeddings(model)
+        options = dict(self._join_options)
+        state = [*(prepared.scheduler for prepared in self._schedulers), self.scaler,
+                 *self._custom_objects, *state_objects(options.pop("state", ()))]
+        with launcher_visible():
+            self.run = hemiola_torch.join(
+                model, [prepared.optimizer for prepared in self._optimizers], state, **options)
+        seed = self.dataloader_config.data_seed
+        training = Training(self.run, self._optimizers, self._training_data,
+                            self.gradient_accumulation_steps,
+                            self.run._seed if seed is None else seed)
+        self._trackers.join(training.collectives)
+        self._training = training
+        return training
+
+    def _require_not_joined(self, what: str) -> None:
+        if self._training:
+            raise Error(f"a node that joins would miss the state of {what} that is added now; "
+                        "prepare or register it before accelerator.epochs()")
+
+
+class _TrainingLoader:
+    """Accelerate's DataLoader, except that in an epoch and with gradients it yields the steps."""
+
+    def __init__(self, accelerator: Accelerator, prepared: Any) -> None:
+        self._accelerator, self._prepared = accelerator, prepared
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(object.__getattribute__(self, "_prepared"), name)
+
+    def __len__(self) -> int:
+        return len(self._prepared)
+
+    def __iter__(self) -> Iterator[Any]:
+        accelerator = self._accelerator
+        training = accelerator._training
+        if not (training and training.is_in_epoch and torch.is_grad_enabled()):
+            return iter(self._prepared)
+        device = getattr(self._prepared, "device", accelerator.device)  # None without placement
+        return training.batches(device, accelerator.non_blocking)
