@@ -36,8 +36,9 @@ ENGINE_LAYERS = {
     "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "events"],
     "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
     "launch": ["core", "io", "net", "cluster", "storage", "config"],
+    "fleet": ["core", "io", "net", "storage", "config", "launch"],
     "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
-                "steps", "record", "events", "storage", "config", "launch"],
+                "steps", "record", "events", "storage", "config", "launch", "fleet"],
     "api": ["core", "storage"],
 }
 # Applications may also include every public header, and no other header of the engine.
@@ -125,9 +126,8 @@ EXCEPTIONS = {
     "hemiola/launch/work_notes.cc": "needs real processes: python/tests/run_faults_test.py",
     "hemiola/launch/node_place.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/node_process.cc": "a part of the supervisor: supervisor_test.cc",
-    "hemiola/launch/places.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/local_machine.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/private_folder.cc": "its header is launch.h",
-    "hemiola/launch/remote_wrapper.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/run_identity.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/store_process.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/net/membership/etcd_key.cc": "a part of the store: external_store_test.cc",

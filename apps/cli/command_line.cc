@@ -39,7 +39,8 @@ void add_run_options(CLI::App& app, Command& command, RawArguments& raw) {
       ->type_name("FILE");
   app.add_option("settings", command.overrides, "settings that override the job file's")
       ->type_name("key=value");
-  app.add_option("--nodes", raw.nodes, "number of node processes (cluster.nodes)")->type_name("N");
+  app.add_option("-n,--nodes", raw.nodes, "number of node processes (cluster.nodes)")
+      ->type_name("N");
   app.add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   app.add_option("--seed", raw.seed, "seed for all random choices (job.seed)")->type_name("S");
@@ -61,6 +62,15 @@ void add_out(CLI::App& app, Command& command, const char* default_folder) {
       ->type_name("DIR");
 }
 
+void add_fleet_options(CLI::App& app, Command& command) {
+  app.add_option("--token-file", command.joining.token_file,
+                 "file with the job's token (default: the variable HEMIOLA_TOKEN)")
+      ->type_name("FILE");
+  app.add_option("--port", command.launching.port,
+                 "port of a machine for the links of the others (default: a free one)")
+      ->type_name("PORT");
+}
+
 void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_option(
          "--resume", raw.resume,
@@ -75,12 +85,17 @@ void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
                  "end the job if fewer nodes remain (cluster.min_nodes; default: 1)")
       ->type_name("N");
   app.add_option("--max-nodes", raw.max_nodes,
-                 "limit for nodes that join later (cluster.max_nodes; default: --nodes)")
+                 "limit for nodes that join later (cluster.max_nodes; default: --nodes, or 32 with "
+                 "--listen)")
       ->type_name("N");
+  app.add_option("--listen", command.launching.listen,
+                 "let other machines join here with `hemiola join`; --nodes may then be 0")
+      ->type_name("[HOST:]PORT");
+  add_fleet_options(app, command);
   app.add_option("--hosts", raw.hosts, "start the nodes on these machines over ssh, round-robin")
       ->type_name("A,B,C");
   app.add_option("--ssh", command.launching.ssh,
-                 "command that runs a program on a host (default: ssh -o BatchMode=yes)")
+                 "command that runs a program on a host (default: " + LaunchOptions().ssh + ")")
       ->type_name("COMMAND");
 }
 
@@ -102,10 +117,25 @@ void add_resize_options(CLI::App& app, Command& command, const char* node_help) 
   app.add_option("settings", command.overrides, "settings that override the job file's")
       ->type_name("key=value");
   add_out(app, command, "the job's newest run that is still running");
-  app.add_option("--nodes", command.nodes.count, "number of nodes (default: 1)")
+  app.add_option("-n,--nodes", command.nodes.count, "number of nodes (default: 1)")
       ->check(CLI::Range(1U, 4096U))
       ->type_name("N");
   app.add_option("--node", command.nodes.nodes, node_help)->type_name("K")->allow_extra_args(false);
+}
+
+void add_join_options(CLI::App& app, Command& command) {
+  add_resize_options(
+      app, command,
+      "start this node on this machine, for a job that an external launcher has started");
+  app.get_option("job")->description(
+      "the launcher's HOST:PORT; or the file or name of a job on this machine");
+  add_fleet_options(app, command);
+  app.add_option("--announce", command.joining.announce,
+                 "address at which the other machines reach this one's --port")
+      ->type_name("HOST[:PORT]");
+  app.footer(
+      "After HOST:PORT and the options comes the job's command, unless it trains a built-in "
+      "model.");
 }
 
 void add_faults(CLI::App& app, Command& command, RawArguments& raw) {
@@ -367,21 +397,33 @@ void fill_what_if_question(Command& command, const RawArguments& raw, const CLI:
   }
 }
 
+void apply_fleet_options(Command& command, const RawArguments& raw) {
+  LaunchOptions& launching = command.launching;
+  launching.hosts = parse_hosts(raw.hosts, raw.nodes);
+  launching.starts_nodes = raw.nodes != 0u || launching.listen.empty();
+  if (launching.starts_nodes && (raw.nodes || !launching.hosts.empty())) {
+    command.overrides.push_back(
+        fmt::format("cluster.nodes={}", raw.nodes.value_or(launching.hosts.size())));
+  }
+  if (const std::string& file = command.joining.token_file; !file.empty())
+    command.overrides.push_back("cluster.secret_file=" + file);
+  if (launching.port != 0 && !launching.has_fleet())
+    throw Error("--port is for a job on several machines; add --listen or --hosts");
+  if (!launching.program.empty() && launching.has_fleet())
+    throw Error("Ray chooses the machines; leave out --listen and --hosts");
+}
+
 void apply_raw_arguments(Command& command, const RawArguments& raw) {
   if (raw.resume) apply_resume(command, *raw.resume);
   const auto override_with = [&](const char* key, const auto& value) {
     if (value) command.overrides.push_back(key + ("=" + std::to_string(*value)));
   };
-  override_with("cluster.nodes", raw.nodes);
+  apply_fleet_options(command, raw);
   override_with("cluster.workers", raw.workers);
   override_with("cluster.min_nodes", raw.min_nodes);
   override_with("cluster.max_nodes", raw.max_nodes);
   override_with("job.seed", raw.seed);
   if (!raw.rendezvous.empty()) command.overrides.push_back("cluster.rendezvous=" + raw.rendezvous);
-  command.launching.hosts = parse_hosts(raw.hosts, raw.nodes);
-  if (!raw.nodes && !command.launching.hosts.empty()) {
-    command.overrides.push_back("cluster.nodes=" + std::to_string(command.launching.hosts.size()));
-  }
   apply_faults(command.config.faults, raw);
   if (command.verb == Verb::sim) {
     apply_simulation_options(command.config.simulation, raw);
@@ -421,7 +463,7 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   run->add_option(
          "-n,--nodes", raw.nodes,
          "node processes (cluster.nodes); with the Python package, `gpu` means one per GPU")
-      ->check(CLI::Range(1, 1024))
+      ->check(CLI::Range(0, 1024))
       ->type_name("N");
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
@@ -454,19 +496,26 @@ bool takes_as_value(const CLI::App& run, const std::string& flag, const std::str
   return option != nullptr && option->get_items_expected_min() > 0;
 }
 
-// `run` and `node --exec --` end with another program's command line, whose flags are not ours.
-// Moves that part into `command`, as well as the settings of `run`, and returns the other words.
-std::vector<std::string> split_off_program(const CLI::App& run, std::vector<std::string> words,
+bool is_launcher_address(const std::string& word) {
+  std::error_code ignored;
+  return word == "-" || (word.find(':') != word.npos && !looks_like_setting(word) &&
+                         !std::filesystem::exists(word, ignored));
+}
+
+// `run` and `join ADDRESS` end with another program's command line, whose flags are not ours.
+// Moves that part into `command`, as well as the address and settings, and returns the other words.
+std::vector<std::string> split_off_program(const CLI::App& app, std::vector<std::string> words,
                                            Command& command) {
-  if (words.size() > 3 && words[0] == "node" && words[1] == "--exec" && words[2] == "--") {
-    command.launching.command.assign(words.begin() + 3, words.end());
-    return {"node"};
-  }
-  if (words[0] != "run") return words;
-  std::vector<std::string> ours = {"run"};
+  if (words[0] != "run" && words[0] != "join") return words;
+  const CLI::App& run = *app.get_subcommand(words[0]);
+  std::vector<std::string> ours = {words[0]};
   auto word = words.begin() + 1;
   for (; word != words.end() && *word != "--"; ++word) {
-    if (word->starts_with("-")) {
+    const bool awaits_address = words[0] == "join" && command.joining.address.empty();
+    if (awaits_address && (*word == "-" || !word->starts_with("-"))) {
+      if (!is_launcher_address(*word)) return words;
+      command.joining.address = *word;
+    } else if (word->starts_with("-")) {
       ours.push_back(*word);
       if (word + 1 != words.end() && takes_as_value(run, *word, word[1])) ours.push_back(*++word);
     } else if (looks_like_setting(*word)) {
@@ -500,6 +549,18 @@ std::optional<EarlyExit> check_target(Command& command) {
     command.job_name = std::exchange(job, "");
   }
   return std::nullopt;
+}
+
+Command for_joining_launcher(Command command) {
+  if (!command.overrides.empty() || !command.config.folder.empty() ||
+      !command.nodes.nodes.empty()) {
+    throw Error(
+        "the launcher chooses the settings, the folder and the nodes' numbers; leave them out of "
+        "`hemiola join ADDRESS`");
+  }
+  command.verb = Verb::join_launcher;
+  command.joining.nodes = command.nodes.count;
+  return command;
 }
 
 Verb verb_named(std::string_view name) {
@@ -537,7 +598,8 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   app.require_subcommand(1);
   CLI::App* train = app.add_subcommand("train", "train a model on this machine or on a cluster");
   CLI::App* run = add_run_command(app, command, raw);
-  CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
+  CLI::App* join =
+      app.add_subcommand("join", "add this machine to a job, or nodes to a job on this machine");
   CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
   CLI::App* sim =
       app.add_subcommand("sim", "simulate a job, or predict a recorded run on other machines");
@@ -549,7 +611,7 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
       app.add_subcommand("inspect", "verify and describe a run's checkpoints and model");
   add_report_commands(app, command.reporting);
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
-  CLI::App* node = app.add_subcommand("node", "")->group("");
+  app.add_subcommand("node", "")->group("");
   CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");
   for (CLI::App* a : {train, sim}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/N, with the next run number N");
@@ -558,9 +620,7 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   for (CLI::App* a : {train, run, sim}) add_faults(*a, command, raw);
   add_launch_options(*train, command, raw);
   for (CLI::App* starter : {train, run}) add_ray(*starter, command);
-  add_resize_options(
-      *join, command,
-      "start this node on this machine, for a job that an external launcher has started");
+  add_join_options(*join, command);
   add_resize_options(*leave, command, "remove this node (default: those with the highest numbers)");
   add_simulation_options(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
@@ -575,14 +635,14 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   if (argc == 1) return EarlyExit{2, app.help()};
   if (const auto unknown = unknown_command(argv[1])) return EarlyExit{2, *unknown};
   try {
-    std::vector<std::string> words = split_off_program(*run, {argv + 1, argv + argc}, command);
+    std::vector<std::string> words = split_off_program(app, {argv + 1, argv + argc}, command);
     std::ranges::reverse(words);  // CLI11 expects them in reverse order
     app.parse(words);
   } catch (const CLI::ParseError& error) {
     return early_exit_for(app, error);
   }
   command.verb = verb_named(app.get_subcommands().front()->get_name());
-  if (node->parsed() && !command.launching.command.empty()) command.verb = Verb::remote_wrapper;
+  if (!command.joining.address.empty()) return for_joining_launcher(std::move(command));
   if (const auto stop = check_target(command)) return *stop;
   if (sim->parsed()) fill_what_if_question(command, raw, *sim);
   apply_raw_arguments(command, raw);

@@ -19,8 +19,7 @@
 
 namespace hemiola {
 
-// `node`, `remote_wrapper` and `serve_membership` are internal. `remote_wrapper` runs a node's
-// command on another host and reports how it ended.
+// `node` and `serve_membership` are internal. `join_launcher` is `join` with an address.
 enum class Verb : uint8_t {
   train,
   run,
@@ -32,7 +31,7 @@ enum class Verb : uint8_t {
   join,
   leave,
   node,
-  remote_wrapper,
+  join_launcher,
   serve_membership,
   inspect,
   report,
@@ -60,9 +59,10 @@ struct Command {
   // that run, and any flag in `job_only_flags` is an error.
   whatif::Question question;
   std::vector<std::string> job_only_flags;
-  // Its `command` is set for Verb::run and Verb::remote_wrapper. Its `program` is empty unless the
+  // Its `command` is set for Verb::run and Verb::join_launcher. Its `program` is empty unless the
   // user has given one.
   LaunchOptions launching;
+  JoinOptions joining;
   NodesOptions nodes;
   DataSetOptions data;
   ExportOptions exporting;

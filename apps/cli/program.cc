@@ -81,8 +81,8 @@ int execute_command(Command& command) {
       return resize_command(command);
     case Verb::node:
       return node_command();
-    case Verb::remote_wrapper:
-      return run_remote_wrapper(command.launching.command);
+    case Verb::join_launcher:
+      return join_command(command);
     case Verb::serve_membership:
       serve_membership_store(command.store_socket);
     case Verb::options:

@@ -91,9 +91,6 @@ std::string result_epoch(const std::string& run, const std::optional<Json>& summ
 }
 
 std::string result_of(const std::string& run) {
-  if (const auto newer = newer_checkpoint_elsewhere(run)) {
-    return (is_alive(run) ? "running, results on the host " : "results on the host ") + newer->host;
-  }
   const std::optional<Json> summary = try_parse_object(read_regular_file(run + "/summary.json"));
   const std::string epoch = result_epoch(run, summary);
   if (is_alive(run)) return "running, " + epoch;

@@ -55,7 +55,7 @@ int exit_code_of(const std::function<void()>& training) {
 }
 
 int train_on_own_nodes(const Job& job, const Config& config, LaunchOptions launching = {}) {
-  if (job.engine.nodes() == 1 && !job.engine.survives() && launching.hosts.empty() &&
+  if (job.engine.nodes() == 1 && !job.engine.survives() && !launching.has_fleet() &&
       launching.program.empty()) {
     return exit_code_of([&] { run(config, training_program(job)); });
   }
@@ -161,7 +161,10 @@ int join_manually(const Job& job, const Command& command) {
 }  // namespace
 
 int train_command(JobText text, const Command& command, const FileJob* file) {
-  const auto launched = external_launcher(text);
+  if (!command.launching.listen.empty() && text.last("cluster.max_nodes").empty()) {
+    text.set(fmt::format("cluster.max_nodes={}", kMaxNodesWhenListening));
+  }
+  const auto launched = command.launching.has_fleet() ? std::nullopt : external_launcher(text);
   if (launched) text.set("cluster.nodes=" + std::to_string(launched->size));
   const Job job = make_job(text);
   require_separate_evaluation_files(job.data);
@@ -249,6 +252,12 @@ int run_command(const Command& command) {
   Config config = command.config;
   config.settings = command.overrides;
   return launch(config, launching);
+}
+
+int join_command(const Command& command) {
+  LaunchOptions launching = command.launching;
+  launching.program = this_program();
+  return join_launcher(command.joining, launching);
 }
 
 // The supervisor prints the reason of a failure, which the node has reported to it.

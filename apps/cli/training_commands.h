@@ -13,6 +13,7 @@ int sim_command(const JobText& text, const Command& command);
 // `hemiola sim RUN`: ranks the schemes for the earlier run in the folder `run`.
 int what_if_command(const std::string& run, const Command& command);
 int run_command(const Command& command);
+int join_command(const Command& command);
 // `hemiola node`: trains as one node, with the settings that the supervisor sends.
 int node_command();
 // `hemiola join` and `hemiola leave`.

@@ -104,7 +104,7 @@ inline void connected_pair(Transport transport, int (&ends)[2]) {
     for (const int end : ends) ::setsockopt(end, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
   }
   // These are the options that nodes use. The timeout is in milliseconds.
-  for (const int end : ends) net::configure_connection(end, transport == Transport::tcp, 15'000);
+  for (const int end : ends) net::configure_connection(end, 15'000);
 }
 
 // Exits if the child has failed, because the measurement is then invalid.

@@ -35,8 +35,8 @@ struct Flags {
   std::string refusal;
   ErrorCode refusal_code = ErrorCode::invalid_input;
   ResumeFlags resume;
-  // The supervisor cannot read the checkpoint, so node 0 must verify it (host_checkpoints.h).
-  bool resume_is_unverified = false;
+  // The launcher has the checkpoints below this number, which this machine may not see.
+  uint32_t next_checkpoint = 1;
 
   // What to print, as in the struct Output (hemiola/events.h).
   bool json = false;

@@ -5,14 +5,12 @@
 
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/wire.h"
-#include "hemiola/launch/run_identity.h"
 #include "hemiola/net/leave_requests.h"
 
 namespace hemiola {
 namespace {
 
 constexpr char kOutcomeMessage = 'r';
-constexpr char kCheckpointMessage = 'c';
 constexpr char kLastWorkMessage = 'w';
 constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
 constexpr size_t kSizedHeaderBytes = 1 + sizeof(uint32_t);
@@ -54,12 +52,6 @@ std::string encode_outcome(const NodeOutcome& outcome) {
   return message.append(outcome.reason, 0, size);
 }
 
-std::string encode_checkpoint_report(const ResumeFlags& checkpoint) {
-  Flags flags;
-  flags.resume = checkpoint;
-  return sized_message(kCheckpointMessage, encode_run_identity(flags));
-}
-
 std::string encode_last_work(const LastWork& work) {
   Writer w;
   w.put(work.loop_end).put(static_cast<uint8_t>(work.in_collective));
@@ -82,7 +74,7 @@ void NodeReports::append(std::string_view bytes) {
 
 size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
-  if (kind != kOutcomeMessage && kind != kCheckpointMessage && kind != kLastWorkMessage) {
+  if (kind != kOutcomeMessage && kind != kLastWorkMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
     if (kind == kAdvancedMessage) report_.advanced = true;
     if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
@@ -99,10 +91,8 @@ size_t NodeReports::parse_message(std::string_view bytes) {
     const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);
     if (!report_.outcome) report_.outcome = {static_cast<uint8_t>(bytes[1]), code, content};
     report_.finishing = true;
-  } else if (kind == kLastWorkMessage) {
+  } else {
     report_.last_work = decode_last_work(Bytes::copy_of(content));
-  } else if (Flags flags; decode_run_identity(content, flags)) {
-    checkpoint_ = flags.resume;
   }
   return header + size;
 }

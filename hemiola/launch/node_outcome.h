@@ -3,13 +3,11 @@
 //
 //   'j'                          it joins the job, and must later report an outcome
 //   'a'                          it has advanced the job for the first time
-//   'c' size checkpoint          it has completed a checkpoint (ResumeFlags); only sent over ssh
 //   'f'                          the job has ended on this node, which is writing its results
 //   'r' status code size reason  its NodeOutcome; `status` and `code` take one byte each
 //   'w' size work                its LastWork, which its parent adds after its end
 //
-// `size` is the length of the rest, in four bytes. Over ssh, the wrapper (remote_link.h) relays
-// these messages.
+// `size` is the length of the rest, in four bytes.
 #pragma once
 
 #include <exception>
@@ -19,7 +17,6 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/config/flags.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/error.h"
 
@@ -64,7 +61,6 @@ NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
 std::string encode_outcome(const NodeOutcome& outcome);
-std::string encode_checkpoint_report(const ResumeFlags& checkpoint);
 std::string encode_last_work(const LastWork& work);
 
 // Reads a node's messages, which may arrive in arbitrary fragments.
@@ -73,15 +69,12 @@ class NodeReports {
   void append(std::string_view bytes);
 
   const NodeReport& so_far() const { return report_; }
-  // The newest checkpoint that was reported since the last call.
-  std::optional<ResumeFlags> take_checkpoint() { return std::exchange(checkpoint_, {}); }
 
  private:
   // Returns the length of the first message, or 0 if it is incomplete.
   size_t parse_message(std::string_view bytes);
 
   std::string unparsed_;
-  std::optional<ResumeFlags> checkpoint_;
   NodeReport report_;
 };
 

@@ -1,4 +1,4 @@
-// What a process must know to join a job. It comes from the supervisor (places.h), or is derived
+// What a process must know to join a job. It comes from the supervisor (machines.h), or is derived
 // from the variables of an external launcher (external.h).
 #pragma once
 
@@ -17,6 +17,7 @@ struct NodePlace {
   std::string host;        // the name under which others reach it; empty: as in `listen`
   std::string rendezvous;  // the address of node 0
   std::string secret;
+  std::string agent;         // the address of the agent that opens its links; empty: there is none
   std::string store_socket;  // socket of the supervisor's membership store; empty: there is none
   bool joins_later = false;  // it is a replacement, or was added to a running job
   // The process was started before the job began, as far as its launcher knows, so it cannot get

@@ -9,7 +9,6 @@ namespace hemiola {
 namespace {
 
 bool was_killed(const ProcessState& p) {
-  if (!p.host.empty() && (p.signal != 0 || p.exit_code == kLostOverSsh)) return true;
   return p.exit_code == 128 + SIGKILL || p.exit_code == 128 + SIGTERM;
 }
 
@@ -57,8 +56,7 @@ std::string ProcessState::end_message() const {
   const std::string name = fmt::format("node {}{}{}", node, host.empty() ? "" : " on ", host);
   if (killed_by_supervisor) return name + " was ended by the launcher";
   if (signal != 0) return fmt::format("{} (process {}) was ended by {}", name, pid, end_summary());
-  if (!host.empty() && was_killed(*this))
-    return name + " was lost: it was killed, or ssh cannot reach it";
+  if (lost_with_machine) return name + " was lost with its machine";
   if (ending() == Ending::left) return name + " has left";
   const bool in_job = exit_code == 0 && ending() == Ending::crashed;
   return fmt::format("{} ended with {}{}", name, end_summary(),

@@ -9,9 +9,6 @@
 
 namespace hemiola {
 
-// ssh exits with this code if its connection fails, and the wrapper if its node is Ending::lost.
-inline constexpr int kLostOverSsh = 255;
-
 enum class Ending : uint8_t {
   none,              // it runs, and has reported no outcome
   finished,          // the job is complete
@@ -19,7 +16,7 @@ enum class Ending : uint8_t {
   left,              // on request, or because it came after the job's end
   never_joined,      // a user program has exited with 0 without joining
   dismissed,         // the supervisor has killed it, or has forwarded a signal to it
-  lost,              // SIGKILL, SIGTERM, a broken ssh connection, or removal by the other nodes
+  lost,              // SIGKILL, SIGTERM, the loss of its machine, or removal by the other nodes
   crashed,           // any other signal or exit code without an outcome
   threw,             // its program has failed, and it expects the others to continue
   failed,            // it reports that the job has failed, or has refused it
@@ -39,6 +36,7 @@ struct ProcessState {
   bool running = false;
   bool suspended = false;  // as by SIGSTOP, or its host is silent
   bool got_signal = false, killed_by_supervisor = false;
+  bool lost_with_machine = false;
   int signal = 0;     // that has ended it
   int exit_code = 0;  // as a shell shows it
 

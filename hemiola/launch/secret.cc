@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/failure_text.h"
@@ -35,6 +36,15 @@ net::Fd private_folder(const std::string& path) {
   return folder;
 }
 
+std::string checked_secret(std::string secret, const std::string& source) {
+  while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();
+  if (secret.size() < 16) {
+    throw Error("the secret in " + source + " is shorter than 16 characters; make one with " +
+                "`openssl rand -hex 32`");
+  }
+  return secret;
+}
+
 }  // namespace
 
 std::string random_secret() {
@@ -52,13 +62,7 @@ std::string read_secret_file(const std::string& file) {
     throw Error("other users can access the `cluster.secret_file` " + file +
                 "; run chmod 600 on it");
   }
-  std::string secret = text_in(file);
-  while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();
-  if (secret.size() < 16) {
-    throw Error("the secret in " + file + " is shorter than 16 characters; make one with " +
-                "`openssl rand -hex 32`");
-  }
-  return secret;
+  return checked_secret(text_in(file), file);
 }
 
 std::string secret_of_user(const std::string& folder) {
@@ -76,8 +80,22 @@ std::string secret_of_user(const std::string& folder) {
   refuse("cannot keep the job's secret in " + folder + ": " + errno_text(errno));
 }
 
-std::string secret_of_user() {
-  return secret_of_user("/tmp/hemiola-" + std::to_string(::geteuid()));
+std::string secret_of_user() { return secret_of_user(folder_of_user()); }
+
+std::string folder_of_user() {
+  const std::string path = "/tmp/hemiola-" + std::to_string(::geteuid());
+  private_folder(path);
+  return path;
+}
+
+std::string take_token(const std::string& file) {
+  constexpr const char* kVariable = "HEMIOLA_TOKEN";
+  const char* value = std::getenv(kVariable);
+  const std::string token = !file.empty() ? read_secret_file(file)
+                            : value       ? checked_secret(value, kVariable)
+                                          : "";
+  ::unsetenv(kVariable);
+  return token;
 }
 
 }  // namespace hemiola

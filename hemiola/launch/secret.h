@@ -1,5 +1,4 @@
-// The secret with which a job's nodes authenticate each other. The supervisor generates one for
-// each job. Under an external launcher the nodes read it from a file.
+// The secret with which a job's processes authenticate each other. Users know it as the *token*.
 #pragma once
 
 #include <string>
@@ -12,10 +11,17 @@ std::string random_secret();
 // Throws Error unless only its owner has access to the file and the secret has at least 16 bytes.
 std::string read_secret_file(const std::string& file);
 
+// The token in `file` or, if that is empty, in HEMIOLA_TOKEN; empty if there is none. It removes
+// the variable, which scripts might log. Throws Error.
+std::string take_token(const std::string& file);
+
+// Creates this user's private folder in /tmp if necessary, and returns its path. $XDG_RUNTIME_DIR
+// would depend on how a process was started. Throws Error.
+std::string folder_of_user();
+
 // This user's secret for jobs on one machine. The first caller creates it in `folder`, where it
 // stays, so nodes may start in any order. Throws Error, also if other users can access the folder.
 std::string secret_of_user(const std::string& folder);
-// Uses a folder in /tmp, because $XDG_RUNTIME_DIR depends on how a node was started.
 std::string secret_of_user();
 
 }  // namespace hemiola

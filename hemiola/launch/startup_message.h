@@ -2,7 +2,7 @@
 // and is therefore not passed in arguments or environment variables.
 //
 // It is sent as its size in four bytes, followed by encode(startup). After it come single-byte
-// requests (net/leave_requests.h) or, over ssh, the frames of remote_link.h.
+// requests (net/leave_requests.h).
 #pragma once
 
 #include <cstdint>
@@ -23,14 +23,20 @@ struct StartupMessage {
   std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
   Flags flags;
   NodePlace place;
-  std::string name;          // of the job
-  uint32_t nodes = 1;        // how many there are at the start of the job
-  bool has_wrapper = false;  // the node was started over ssh, and reports its checkpoints
+  std::string name;    // of the job
+  uint32_t nodes = 1;  // how many there are at the start of the job
 
-  // These are needed to start the process, which on another host the wrapper does.
+  // These are needed to start the process, which on another machine its agent does.
   bool user_program = false;
   Environment environment;
 };
+
+// The fields that all processes of an attempt share, except for those of `place`.
+StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
+                                      const LaunchOptions& options);
+// Adds those of one process, with a new instance. `place` is as in Machines::start().
+StartupMessage startup_message_for(StartupMessage common, const NodePlace& place,
+                                   uint32_t restarts);
 
 Bytes encode(const StartupMessage& startup);
 // Throws Error if the bytes are not a start-up message.

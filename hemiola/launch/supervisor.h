@@ -10,7 +10,7 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
-#include "hemiola/launch.h"
+#include "hemiola/launch/machines.h"
 
 namespace hemiola {
 
@@ -21,7 +21,7 @@ using FindCheckpoint = std::function<ResumeFlags()>;
 // Runs the job, prints the reasons for a failure, and returns the exit code. It leaves no process,
 // socket or temporary folder behind, but the four signals above stay blocked. Throws Error.
 // REQUIRES: this process has no other thread.
-int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
+int supervise(const EngineConfig& config, const Flags& flags, Machines& machines,
               const FindCheckpoint& newest);
 
 }  // namespace hemiola

@@ -76,11 +76,6 @@ void SupervisorLink::report(const JobOver& over) {
   send_on_control(fd_, message.data(), message.size());
 }
 
-void SupervisorLink::report(const ResumeFlags& checkpoint) {
-  const std::string message = encode_checkpoint_report(checkpoint);
-  send_on_control(fd_, message.data(), message.size());
-}
-
 void SupervisorLink::report(const std::exception& error) {
   const std::string message = encode_outcome(node_outcome(error));
   send_on_control(fd_, message.data(), message.size());

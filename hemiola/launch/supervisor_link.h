@@ -30,8 +30,7 @@ class SupervisorLink {
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);
-  // These are not outcomes, and may be called often and in any thread.
-  void report(const ResumeFlags& checkpoint);
+  // This is no outcome, and may be called often and in any thread.
   void report_advance();
 
  private:

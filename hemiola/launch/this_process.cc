@@ -2,8 +2,12 @@
 
 #include <sched.h>
 #include <signal.h>
+#include <sys/random.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <fstream>
@@ -29,6 +33,14 @@ double process_cpu_seconds() { return seconds_on(CLOCK_PROCESS_CPUTIME_ID); }
 double thread_cpu_seconds() { return seconds_on(CLOCK_THREAD_CPUTIME_ID); }
 double unix_time() { return seconds_on(CLOCK_REALTIME); }
 
+Instant steady_now() { return Instant{} + seconds(seconds_on(CLOCK_MONOTONIC)); }
+
+uint64_t random_id() {
+  uint64_t value = 0;
+  if (::getrandom(&value, sizeof value, 0) == ssize_t{sizeof value}) return value | 1;
+  throw Error("cannot generate a random number: " + errno_text(errno));
+}
+
 double resident_bytes() {
   double all_pages = 0, resident_pages = 0;
   std::ifstream("/proc/self/statm") >> all_pages >> resident_pages;
@@ -53,6 +65,14 @@ double process_age() {
   return seconds_on(CLOCK_BOOTTIME) - start / static_cast<double>(::sysconf(_SC_CLK_TCK));
 }
 
+// Not to the hard limit, which may be a billion, because some programs close each descriptor.
+void raise_limit_of_open_files() {
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  limit.rlim_cur = std::clamp<rlim_t>(1 << 16, limit.rlim_cur, limit.rlim_max);
+  ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 void request_stack_trace() {
   const int signal = SIGRTMAX - 1;
   struct sigaction action {};
@@ -69,6 +89,24 @@ std::string host_name() {
 void print_notice(const std::string& line) {
   std::fprintf(stderr, "%shemiola: %s\n", ::isatty(STDERR_FILENO) == 1 ? "\r\x1b[K" : "",
                line.c_str());
+}
+
+InterceptedSignals::InterceptedSignals() {
+  ::signal(SIGCHLD, SIG_DFL);  // if it were ignored, the children's exit statuses would be lost
+  const sigset_t set = net::stop_signal_set();
+  ::sigprocmask(SIG_BLOCK, &set, nullptr);
+  fd_ = net::Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
+  if (!fd_) throw Error("cannot wait for signals: " + errno_text(errno));
+}
+
+bool InterceptedSignals::update() {
+  using enum net::SignalTimes::Occurrence;
+  const int before = first_;
+  for (signalfd_siginfo info; ::read(fd_.get(), &info, sizeof info) == sizeof info;) {
+    has_second_ = times_.classify(std::chrono::steady_clock::now()) == second || has_second_;
+    if (first_ == 0) first_ = static_cast<int>(info.ssi_signo);
+  }
+  return first_ != before;
 }
 
 KillTimer::KillTimer(double seconds) {

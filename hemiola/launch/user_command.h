@@ -4,7 +4,15 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/launch.h"
+
 namespace hemiola {
+
+// The command of a node: that of the user, or the one for built-in models.
+inline std::vector<std::string> node_command_of(const LaunchOptions& options) {
+  return options.command.empty() ? std::vector<std::string>{options.program, "node"}
+                                 : options.command;
+}
 
 // The name of the Python script or module, or else of the executable: `python -u train.py` gives
 // "train". REQUIRES: the command is not empty.

@@ -36,7 +36,7 @@ struct LinkPair {
     ASSERT_EQ(::poll(&arrival, 1, 60'000), 1);
     SocketAddress from;
     ends[1] = listener.accept(from);
-    for (const Fd& end : ends) configure_connection(end.get(), true, 60'000);
+    for (const Fd& end : ends) configure_connection(end.get(), 60'000);
   }
 
   bool is_broken() const { return !links[0]->broken().empty() || !links[1]->broken().empty(); }

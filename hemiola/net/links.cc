@@ -30,15 +30,15 @@ std::string node_text(NodeId node) { return fmt::format("node {}", node.value); 
 }  // namespace
 
 struct Links::Connection {
-  Connection(uint64_t t, Fd f, bool is_tcp, Handshake h, std::string w, Instant end)
-      : token(t), fd(std::move(f)), tcp(is_tcp), handshake(h), where(std::move(w)), deadline(end) {}
+  Connection(uint64_t t, Fd f, Handshake h, std::string w, Instant end)
+      : token(t), fd(std::move(f)), handshake(h), where(std::move(w)), deadline(end) {}
 
   uint64_t token;
   Fd fd;
-  bool tcp;
   Handshake handshake;
-  std::string where;  // the address of the other end, as text
-  Instant deadline;   // for the handshake
+  std::string where;           // the address of the other end, as text
+  Instant deadline;            // for the handshake
+  bool awaits_socket = false;  // `fd` leads to the agent, which will pass the real one
   bool connecting = false;
   int connect_error = 0;  // the errno value, if connect() has failed
   bool dirty = false;     // it is in dirty_
@@ -99,21 +99,19 @@ Links::Links(const LinksOptions& options, Listener listener, Poller& poller, Lin
 
 Links::~Links() = default;
 
-bool Links::wants_tls(const SocketAddress& other) const {
+bool Links::wants_tls(bool leaves_machine) const {
   using Use = TlsSettings::Use;
-  return options_.tls.use == Use::always ||
-         (options_.tls.use == Use::automatic && !other.is_local());
+  return options_.tls.use == Use::always || (options_.tls.use == Use::automatic && leaves_machine);
 }
 
-Links::Connection& Links::open(Fd fd, bool tcp, Handshake handshake, std::string where,
-                               Instant now) {
-  configure_connection(fd.get(), tcp, options_.silence_ms);
+Links::Connection& Links::open(Fd fd, Handshake handshake, std::string where, Instant now) {
+  configure_connection(fd.get(), options_.silence_ms);
   const uint64_t token = next_token_++;
   const Instant deadline = now + milliseconds(options_.hello_ms);
   want_tick(deadline);
   auto& slot = connections_[token];
-  slot = std::make_unique<Connection>(token, std::move(fd), tcp, handshake, std::move(where),
-                                      deadline);
+  slot = std::make_unique<Connection>(token, std::move(fd), handshake, std::move(where), deadline);
+  slot->awaits_socket = !options_.agent.empty();
   return *slot;
 }
 
@@ -129,9 +127,9 @@ void Links::accept_waiting(Instant now) {
     }
     if (!make_room_for_stranger(now)) continue;  // closes `fd`; a real peer will dial again
     ++strangers_;
-    auto handshake = Handshake::accept(options_.identity, wants_tls(from), random_nonce());
-    const bool tcp = from.storage.ss_family != AF_UNIX;
-    Connection& connection = open(std::move(fd), tcp, handshake, from.text(), now);
+    auto handshake =
+        Handshake::accept(options_.identity, wants_tls(!from.is_local()), random_nonce());
+    Connection& connection = open(std::move(fd), handshake, from.text(), now);
     poller_.add(connection.fd.get(), connection.token, kReadEvents);
   }
   // More connections may be waiting, and the edge-triggered poller does not report them again.
@@ -179,15 +177,15 @@ void Links::dial(const Outbox::Dial& request, Instant now) {
 void Links::try_connect(NodeId to, Instant now) {
   Peer& peer = peers_[to.value];
   try {
-    const auto resolved = resolve(Address::parse(peer.address));
+    const auto resolved =
+        resolve(Address::parse(options_.agent.empty() ? peer.address : options_.agent));
     const SocketAddress& target = resolved[peer.tries % resolved.size()];
     peer.addresses = resolved.size();
     Fd fd = start_connect(target);
     if (!fd) return on_connect_failed(to, errno, now);
-    const bool tls = wants_tls(target);
+    const bool tls = wants_tls(!target.is_local());
     auto handshake = Handshake::dial(options_.identity, to, tls, random_nonce());
-    const bool tcp = target.storage.ss_family != AF_UNIX;
-    Connection& connection = open(std::move(fd), tcp, handshake, peer.address, now);
+    Connection& connection = open(std::move(fd), handshake, peer.address, now);
     connection.connecting = true;
     peer.attempt = &connection;
     poller_.add(connection.fd.get(), connection.token, kReadEvents | EPOLLOUT);
@@ -244,10 +242,33 @@ void Links::connected(Connection& connection) {
   connection.connecting = false;
   peers_[connection.handshake.peer().value].refusals = 0;
   poller_.change(connection.fd.get(), connection.token, kReadEvents);
+  if (connection.awaits_socket) {
+    const std::string request =
+        fmt::format("link {} {}", connection.handshake.peer().value, connection.where);
+    ::send(connection.fd.get(), request.data(), request.size(), MSG_NOSIGNAL);
+    ::shutdown(connection.fd.get(), SHUT_WR);
+    return;
+  }
   const Block first = connection.handshake.opening();
   if (::send(connection.fd.get(), &first, sizeof(first), MSG_NOSIGNAL) != sizeof(first)) {
     fail(connection, errno_text(errno), true);
   }
+}
+
+void Links::take_socket_from_agent(Connection& connection) {
+  auto passed = take_passed_socket(connection.fd.get());
+  if (!passed) return;
+  if (!passed->fd)
+    return fail(connection, "it is not running, or its machine is out of reach", true);
+  const bool tls = wants_tls(passed->leaves_machine), dials = connection.handshake.dialled();
+  connection.handshake =
+      dials ? Handshake::dial(options_.identity, connection.handshake.peer(), tls, random_nonce())
+            : Handshake::accept(options_.identity, tls, random_nonce());
+  connection.fd = std::move(passed->fd);
+  connection.awaits_socket = false;
+  configure_connection(connection.fd.get(), options_.silence_ms);
+  poller_.add(connection.fd.get(), connection.token, kReadEvents);
+  if (dials) connected(connection);
 }
 
 // This never reads beyond the current block, because what follows the handshake is the Link's.
@@ -418,6 +439,7 @@ void Links::ready(uint64_t token, uint32_t events, Instant now) {
     if (events & (EPOLLOUT | kHangUpEvents)) connected(connection);
     return;
   }
+  if (connection.awaits_socket) return take_socket_from_agent(connection);
   if (!connection.link) return read_handshake(connection, now);
   if (events & EPOLLOUT) flush(connection);
   if (events & (EPOLLIN | kHangUpEvents)) receive(connection, (events & kHangUpEvents) != 0, now);

@@ -27,6 +27,10 @@ namespace hemiola::net {
 struct LinksOptions {
   Identity identity;
   TlsSettings tls;
+  // The address of this machine's agent (fleet/gateway.h), or empty. The agent then opens all
+  // connections and passes them to this node: in answer to the request "link NODE ADDRESS", or by
+  // connecting to the listener.
+  std::string agent;
   ParallelFor parallel_for = serial_for;
   size_t max_frame_bytes = size_t{256} << 20;  // the limit for the body of a message
   // The limit on what is queued for a peer that is being dialled. Further messages are dropped.
@@ -103,13 +107,14 @@ class Links {
   static constexpr uint64_t kListener = 0;  // the token of the listening socket
   static constexpr Instant kNever{INT64_MAX};
 
-  Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
+  Connection& open(Fd fd, Handshake handshake, std::string where, Instant now);
   void accept_waiting(Instant now);
   // Returns false if no stranger can be evicted, because all have proved the secret.
   bool make_room_for_stranger(Instant now);
   void try_connect(NodeId peer, Instant now);
   // A non-blocking connect() has ended. If it has succeeded, this begins the handshake.
   void connected(Connection& connection);
+  void take_socket_from_agent(Connection& connection);
   void read_handshake(Connection& connection, Instant now);
   void on_handshake_block(Connection& connection, Instant now);
   // The handshake has succeeded: makes this connection the peer's link, replacing an older one.
@@ -131,7 +136,7 @@ class Links {
   void end_dial(NodeId peer, const std::string& why,
                 std::optional<ErrorCode> refusal = std::nullopt);
   void want_tick(Instant when) { next_tick_ = std::min(next_tick_, when); }
-  bool wants_tls(const SocketAddress& other) const;
+  bool wants_tls(bool leaves_machine) const;
   void stranger_failed(const Connection& connection);
 
   const LinksOptions& options_;

@@ -33,6 +33,7 @@ struct NodeOptions {
   std::string job;  // the job's name; nodes of different jobs refuse each other
   std::string secret;
   TlsSettings tls;
+  std::string agent;                      // see LinksOptions
   ParallelFor parallel_for = serial_for;  // for encryption; called under the loop lock
 
   // Above this backlog, which excludes bulk messages (link.h), the loop accepts no calls from

@@ -33,6 +33,15 @@ bool is_stale(const SocketAddress& at) {
   return ::connect(probe.get(), at.get(), at.size) != 0 && errno == ECONNREFUSED;
 }
 
+// One byte, with room for one descriptor.
+struct PassingMessage {
+  char byte = 0;
+  iovec data{&byte, 1};
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int))] = {};
+  msghdr header{
+      .msg_iov = &data, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
+};
+
 [[noreturn]] void cannot_listen(const std::string& address, int error) {
   if (error == EADDRINUSE) {
     throw Error("cannot listen on " + address +
@@ -116,9 +125,41 @@ Fd start_connect(const SocketAddress& to) {
   return fd;
 }
 
-void configure_connection(int fd, bool tcp, int silence_ms) {
+std::pair<Fd, Fd> socket_pair() {
+  int ends[2];
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0) {
+    throw Error("cannot open a socket: " + errno_text(errno));
+  }
+  return {Fd(ends[0]), Fd(ends[1])};
+}
+
+void pass_socket(int over, const PassedSocket& socket) {
+  PassingMessage message{socket.leaves_machine};
+  cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
+  rights->cmsg_len = CMSG_LEN(sizeof(int));
+  rights->cmsg_level = SOL_SOCKET;
+  rights->cmsg_type = SCM_RIGHTS;
+  const int fd = socket.fd.get();
+  std::memcpy(CMSG_DATA(rights), &fd, sizeof fd);
+  ::sendmsg(over, &message.header, MSG_NOSIGNAL);
+}
+
+std::optional<PassedSocket> take_passed_socket(int over) {
+  PassingMessage message;
+  const ssize_t got = ::recvmsg(over, &message.header, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+  if (got < 0 && errno == EAGAIN) return std::nullopt;
+  int fd = -1;
+  if (const cmsghdr* rights = got == 1 ? CMSG_FIRSTHDR(&message.header) : nullptr) {
+    std::memcpy(&fd, CMSG_DATA(rights), sizeof fd);
+  }
+  return PassedSocket{Fd(fd), message.byte != 0};
+}
+
+void configure_connection(int fd, int silence_ms) {
   note_socket(fd, true);
-  if (!tcp) {
+  SocketAddress own;
+  ::getsockname(fd, own.get(), &own.size);
+  if (own.storage.ss_family == AF_UNIX) {
     set_int_option(fd, SOL_SOCKET, SO_SNDBUF, 1 << 20);
     return;
   }

@@ -1,6 +1,7 @@
 // File descriptors that close themselves, and the sockets that connect the nodes of a job.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -37,9 +38,21 @@ std::string own_host_towards(const std::string& host);
 // Does not block. Returns an empty Fd and sets errno on an immediate failure.
 Fd start_connect(const SocketAddress& to);
 
+// Two connected Unix sockets that do not block. Throws Error.
+std::pair<Fd, Fd> socket_pair();
+
+// A connection that one process passes to another over a Unix socket.
+struct PassedSocket {
+  Fd fd;
+  bool leaves_machine = false;  // directly, or through a relay
+};
+void pass_socket(int over, const PassedSocket& socket);
+// Returns nullopt if nothing has arrived yet, and an empty Fd if nothing will.
+std::optional<PassedSocket> take_passed_socket(int over);
+
 // For TCP, disables Nagle's algorithm and makes the connection fail when the peer's machine has not
 // responded for `silence_ms`, whether or not data are in flight.
-void configure_connection(int fd, bool tcp, int silence_ms);
+void configure_connection(int fd, int silence_ms);
 
 // Makes a TCP socket refuse further bytes while it holds about `bytes` that it has not yet sent. It
 // does nothing to a Unix socket, whose bytes reach the receiver as soon as they are written.

@@ -1,5 +1,5 @@
-hemiola_folder(runtime launch config storage events record transfer net sim cluster table average
-               steps core)
+hemiola_folder(runtime fleet launch config storage events record transfer net sim cluster table
+               average steps core)
 
 # Its loops go over the keys and rows of every pull and push.
 set_source_files_properties(hemiola/runtime/rows/row_access.cc

@@ -120,8 +120,8 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, con
   if (is_leader) {
     // An abandoned checkpoint's number is never reused, because a paused node may still write to
     // it.
-    const uint32_t sequence =
-        std::max(next_sequence(options_.folder), begun_.empty() ? 0 : begun_.back() + 1);
+    const uint32_t sequence = std::max(next_sequence(options_.folder),
+                                       begun_.empty() ? options_.first_number : begun_.back() + 1);
     own[0] = sequence;
     own[3] = make_folder(path_of(sequence)) ? 1 : 0;
   }

@@ -26,6 +26,7 @@ struct CheckpointOptions {
   CheckpointEvery every{.seconds = 600};
   std::string folder;  // where checkpoints are written; each node must access it or upload to it
   uint32_t keep = 2;
+  uint32_t first_number = 1;  // see Flags::next_checkpoint
   // The checkpoints with resumed < number <= newest_at_resume were damaged, and are deleted. Both
   // are 0 unless the run has resumed from a checkpoint in `folder`.
   uint32_t resumed = 0, newest_at_resume = 0;

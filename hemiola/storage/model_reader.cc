@@ -9,7 +9,6 @@
 #include "hemiola/io/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
-#include "hemiola/storage/run_files.h"
 #include "hemiola/storage/stored_rows.h"
 
 namespace hemiola {
@@ -26,7 +25,6 @@ ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folde
   const std::string manifest(kManifestFile);
   while (folder_.size() > 1 && folder_.ends_with('/')) folder_.pop_back();
   if (!std::filesystem::exists(folder_)) throw Error("there is no folder " + folder_);
-  require_newest_results_in(folder_);
   if (std::filesystem::exists(folder_ + "/model/" + manifest)) {
     run_folder_ = folder_;
     folder_ += "/model";

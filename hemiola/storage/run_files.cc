@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <set>
-#include <sstream>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
@@ -21,8 +20,6 @@ namespace hemiola {
 namespace {
 
 constexpr std::string_view kJobHeading = "# The job of this run, written by `hemiola train`.\n";
-constexpr const char* kHostFile = "checkpoint-host";
-constexpr std::string_view kHostHeading = "# Where the newest checkpoint of this run is.\n";
 constexpr std::string_view kShardSuffix = ".safetensors";
 
 bool is_number(std::string_view text) {
@@ -75,12 +72,6 @@ std::vector<std::string> record_and_report_in(const std::string& folder) {
   return names;
 }
 
-// The content of the file kHostFile after its heading. Empty unless a run has written the file.
-std::string host_note_in(const std::string& folder) {
-  const std::string text = read_regular_file(folder + "/" + kHostFile);
-  return text.starts_with(kHostHeading) ? text.substr(kHostHeading.size()) : "";
-}
-
 // The names that `hemiola export` gives to its files.
 std::set<std::string> names_of_exports(const Manifest& model) {
   std::set<std::string> names;
@@ -104,6 +95,11 @@ void check_run_folder(const std::string& folder) {
     if (std::ranges::count(kOwnNames, final_name) > 0 || name.starts_with(".node-")) {
       refuse_special_files_below(folder + "/" + name);
     }
+  }
+  if (is_regular_file(folder + "/checkpoint-host")) {
+    throw Error(folder +
+                "/checkpoint-host names the host on which version 0.2 has left this run's results; "
+                "copy them here, and delete that file");
   }
   const std::string checkpoints = checkpoints_of_run(folder);
   refuse_special_files_below(is_link(checkpoints) ? checkpoints + "/." : checkpoints);
@@ -176,50 +172,6 @@ bool has_foreign_launcher_file(const std::string& folder) {
   return !text.empty() && !is_one_path;
 }
 
-uint64_t hash_of_newest_checkpoint(const std::string& folder) {
-  const std::vector<CheckpointPlace> places = checkpoints_in(folder + "/checkpoints");
-  for (auto place = places.rbegin(); place != places.rend(); ++place) {
-    if (has_manifest(place->path)) return hash_of_manifest_in(place->path);
-  }
-  return 0;
-}
-
-void note_checkpoint_host(const std::string& folder, const RemoteCheckpoint& checkpoint,
-                          uint64_t newest_here) {
-  const std::string path = folder + "/" + kHostFile;
-  if ((is_there(path) || is_link(path)) && host_note_in(folder).empty()) return;  // the user's file
-  try {
-    publish_file(path, fmt::format("{}{}\n{}\n{}\n", kHostHeading, checkpoint.host, checkpoint.path,
-                                   newest_here));
-  } catch (const Error&) {
-    // The run does not need this machine's disk, and must not fail because of it.
-  }
-}
-
-void remove_checkpoint_host(const std::string& folder) {
-  std::error_code ignored;
-  if (!host_note_in(folder).empty()) std::filesystem::remove(folder + "/" + kHostFile, ignored);
-}
-
-std::optional<RemoteCheckpoint> newer_checkpoint_elsewhere(const std::string& folder) {
-  std::istringstream note(host_note_in(folder));
-  RemoteCheckpoint checkpoint;
-  uint64_t newest_here = 0;
-  const bool is_valid = std::getline(note, checkpoint.host) &&
-                        std::getline(note, checkpoint.path) && note >> newest_here &&
-                        newest_here == hash_of_newest_checkpoint(folder);
-  return is_valid ? std::optional(checkpoint) : std::nullopt;
-}
-
-void require_newest_results_in(const std::string& folder) {
-  const auto newer = newer_checkpoint_elsewhere(folder);
-  if (!newer) return;
-  throw Error(fmt::format(
-      "the newest results of {0} are on the host {1}, beside {2}; use them there, with {1} as the "
-      "first of any --hosts, or delete {0}/{3} to use what this machine has",
-      folder, newer->host, newer->path, kHostFile));
-}
-
 std::vector<std::string> files_of_run(const std::string& folder) {
   std::vector<std::string> files;
   const auto add = [&](const std::string& name) {
@@ -227,7 +179,6 @@ std::vector<std::string> files_of_run(const std::string& folder) {
   };
   for (const char* name : {"summary.json", "metrics.jsonl"}) add(name);
   if (!has_foreign_launcher_file(folder)) add("launcher");
-  if (!host_note_in(folder).empty()) add(kHostFile);
   for (const std::string& name : record_and_report_in(folder)) add(name);
   if (read_regular_file(folder + "/job.toml").starts_with(kJobHeading)) add("job.toml");
   const Manifest model = manifest_in(folder + "/model");

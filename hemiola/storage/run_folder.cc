@@ -159,6 +159,7 @@ RunFolder::~RunFolder() {
     for (const char* name : kInitialFiles) {
       if (!preexisting_.contains(name)) fs::remove(path_ + name, ignored);
     }
+    if (was_made_here(fleet_folder_in(path_))) fs::remove_all(fleet_folder_in(path_), ignored);
     remove_job_of_run(path_);
     remove_record_and_report(path_);
     fs::remove(lock_in(path_), ignored);
@@ -293,11 +294,13 @@ void RunFolder::remove(const std::string& folder) {
   for (const char* name : {"/model", "/export"}) fs::remove(folder + name, error);  // if empty
 }
 
+std::string fleet_folder_in(const std::string& folder) { return folder + "/.fleet"; }
+
 bool has_run(const std::string& folder) {
   std::error_code error;
   const auto epochs = fs::file_size(folder + "/metrics.jsonl", error);
   return (!error && epochs > 0) || is_there(folder + "/summary.json") || has_model(folder) ||
-         has_checkpoint(folder) || newer_checkpoint_elsewhere(folder);
+         has_checkpoint(folder);
 }
 
 bool is_alive(const std::string& folder) {
@@ -374,7 +377,6 @@ std::string resolve_run(const std::string& name,
 bool has_model(const std::string& folder) { return has_manifest(folder + "/model"); }
 
 bool has_trained_model(const std::string& folder) {
-  if (newer_checkpoint_elsewhere(folder)) return true;
   std::error_code error;
   return has_model(folder) && fs::file_size(folder + "/metrics.jsonl", error) > 0 && !error;
 }

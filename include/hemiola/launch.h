@@ -1,4 +1,4 @@
-// Starts and supervises the processes of a job, on this machine or over ssh, and finds out how this
+// Starts and supervises the processes of a job, on one machine or several, and finds out how this
 // process was started.
 //
 // This header is for programs with a command line like that of `hemiola`. A training program needs
@@ -24,14 +24,22 @@ struct LaunchOptions {
   // built-in model. Any other is a user program: its exit codes need not have the meanings of those
   // of `hemiola`, and it may keep running after the job has ended.
   std::vector<std::string> command;
-  // Nodes are assigned to these machines round-robin. Empty: all nodes run on this machine.
+  // The launcher starts its nodes on these machines, round-robin. Empty: on this machine.
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
-  std::string ssh = "ssh -o BatchMode=yes";
-  // The `hemiola` executable, which serves the membership store and wraps the command on other
-  // hosts. It must exist under this path on every host, and so must the current working directory.
+  std::string ssh = "ssh -o BatchMode=yes -o ConnectTimeout=10";
+  // The `hemiola` executable, for the subcommands below. A host without this path uses its PATH.
   std::string program;
+  // PORT or HOST:PORT, at which further machines may join. Empty: none may.
+  std::string listen;
+  bool starts_nodes = true;  // false: it only waits for those machines
+  uint16_t port = 0;         // at which each machine accepts the links of the others; 0: any
+
+  bool has_fleet() const { return !hosts.empty() || !listen.empty(); }
 };
+
+// The default of cluster.max_nodes with --listen. Rows of `exact` tables grow with it.
+inline constexpr uint32_t kMaxNodesWhenListening = 32;
 
 // Runs one process per node until all have ended, and returns the job's exit code. Unless the
 // setting cluster.on_loss is "end", it restarts the nodes that fail after the job has begun.
@@ -41,16 +49,22 @@ struct LaunchOptions {
 // REQUIRES: this process has no other thread.
 int launch(const Config& config, const LaunchOptions& options);
 
-// The supervisor starts LaunchOptions::program with two subcommands that are not meant for users.
-// The program must implement them by calling the following functions.
-//
+struct JoinOptions {
+  std::string address;  // the launcher's HOST:PORT
+  uint32_t nodes = 1;
+  std::string token_file;  // empty: the token is in HEMIOLA_TOKEN
+  std::string announce;    // HOST or HOST:PORT, at which the other machines reach this one
+};
+
+// Runs nodes of a launcher's job on this machine, with the `command`, `program` and `port` of
+// `launching`. Returns the exit code. Throws Error. REQUIRES: this process has no other thread.
+int join_launcher(const JoinOptions& options, const LaunchOptions& launching);
+
+// LaunchOptions::program must have two internal subcommands. `PROGRAM join - -- COMMAND...` calls
+// join_launcher() with the address "-".
 // `PROGRAM membership-store PATH` runs the membership store on the Unix socket PATH until it is
 // killed.
 [[noreturn]] void serve_membership_store(const std::string& path);
-// `PROGRAM node --exec -- COMMAND...` runs on another host, with the ssh connection from the
-// supervisor as its standard input. It runs the command, and returns an exit code that tells the
-// supervisor how the node has ended.
-int run_remote_wrapper(const std::vector<std::string>& command);
 
 // ---- Resizing a running job
 

@@ -11,16 +11,19 @@ COMMANDS_THAT_READ_DATA = ("train", "sim", "join", "predict")
 
 
 def start_of_command(words):
-    at = 1
+    at, awaits_target = 1, words[0] == "join"
     while at < len(words) and words[at] != "--":
         word, following = words[at], "".join(words[at + 1:at + 2])
         if not word.startswith("-") and "=" not in word:
-            break
+            if not awaits_target:
+                break
+            at, awaits_target = at + 1, False
+            continue
         if word == "--resume":
             has_value = following == "auto" or os.path.isdir(following)
         else:
             is_bare_option = "=" not in word and (word.startswith("--") or len(word) == 2)
-            has_value = is_bare_option and word not in ("-h", "--help")
+            has_value = is_bare_option and word not in ("-h", "--help", "-v", "--verbose")
         at += 2 if has_value else 1
     return at
 
@@ -73,13 +76,14 @@ def with_gpu_count(words):
 
 def main():
     arguments = sys.argv[1:]
-    own_count = start_of_command(arguments) if arguments[:1] == ["run"] else len(arguments)
+    has_command = arguments[:1] in (["run"], ["join"])
+    own_count = start_of_command(arguments) if has_command else len(arguments)
     command = arguments[own_count:]  # the user program and its arguments
     words = [part for word in arguments[:own_count]
              for part in (["--on", "ray"] if word == "--on=ray" else [word])]
     may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
     try:
-        if words[:1] == ["run"]:
+        if has_command:
             words = with_gpu_count(words)
         if may_name_parquet and words[0] in COMMANDS_THAT_READ_DATA:
             from ._estimators.parquet import with_csv_copies

@@ -224,6 +224,7 @@ void Node::open_run(bool joins_later) {
   }
   options.folder = checkpoint_folder(config_, flags);
   options.simulated = driver_.simulated;
+  options.first_number = flags.next_checkpoint;
   options.resumed = flags.resume.number;
   options.newest_at_resume = flags.resume.last;
   JobData data = declared().job_data();
@@ -237,7 +238,6 @@ void Node::open_run(bool joins_later) {
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
   const auto& store = attachment_.sending_store;
   const auto announce = [this](const std::string& folder) {
-    if (attachment_.after_checkpoint) attachment_.after_checkpoint(folder);
     if (recorder_) recorder_->observe(CheckpointSaved{folder});
     setup_.events->emit(CheckpointSaved{folder});
   };

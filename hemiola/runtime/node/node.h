@@ -54,8 +54,6 @@ class Node {
     bool sees_run_folder = true;  // this node can access the run's folder on node 0's machine
     std::function<void()> after_joining_run = {};
     std::function<void()> before_summary = {};
-    // Called on the leader, in any thread, with the folder of each checkpoint that is complete.
-    std::function<void(const std::string&)> after_checkpoint = {};
     // Tables above their share of this are redistributed during training instead of before it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};

@@ -15,6 +15,7 @@ struct NodeSetup {
   EngineSettings settings;
   Flags flags;
   std::shared_ptr<EventStream> events;
+  bool leads_fleet = false;  // this is the launcher of a job on several machines
 
   const EngineConfig& engine() const { return settings.config(); }
   // How messages name an injected fault: by a frontend's option, or else by the field of Config.

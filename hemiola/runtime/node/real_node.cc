@@ -68,6 +68,7 @@ std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& c
 
 std::string public_address(const NodePlace& place, const net::Listener& listener) {
   if (place.listen.empty()) return "none";
+  if (!place.agent.empty()) return place.host;
   if (place.host.empty()) return listener.address();
   net::Address address = net::Address::parse(listener.address());
   address.host = place.host;
@@ -120,7 +121,7 @@ Node::Driver RealNode::driver_for_node() {
   const record::NodeRecorder::Options recording{
       .process = {.host = host_name(),
                   .cores = usable_cores(),
-                  .uses_network = !is_alone() && !place_.listen.starts_with("unix:")},
+                  .uses_network = !place_.agent.empty() || place_.listen.starts_with("tcp:")},
       .now = [this] { return driver_->now(); },
       .resources =
           [] {
@@ -148,9 +149,6 @@ void RealNode::read_startup_message(const Config& config) {
   setup_ = setup_of(merged, settings);
   setup_.flags = startup.flags;
   place_ = startup.place;
-  if (place_.precedes_job && place_.self.value == 0 && setup_.flags.resume_is_unverified) {
-    verify_reported_checkpoint(setup_.flags.resume);
-  }
   if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
@@ -255,6 +253,7 @@ void RealNode::connect() {
       .job = config.name,
       .secret = place_.secret,
       .tls = config.connections.tls,
+      .agent = place_.agent,
       .parallel_for = parallel_for_,
       .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
   options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
@@ -398,7 +397,6 @@ void RealNode::on_ready(const std::exception* failure) {
          .sees_run_folder = located_run_->sees_folder,
          .after_joining_run = [this] { reserved_folder_.reset(); },
          .before_summary = [this] { cluster_->reports_stragglers = false; },
-         .after_checkpoint = [this](const auto& folder) { report_checkpoint(folder); },
          .host = {parallel_for_, is_alone() ? nullptr : std::make_shared<net::MemoryFile>()}});
     const Scheme& scheme = *setup_.engine().sync.scheme;
     cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
@@ -415,12 +413,6 @@ void RealNode::on_ready(const std::exception* failure) {
   } catch (const std::exception& error) {
     refuse(error);
   }
-}
-
-void RealNode::report_checkpoint(const std::string& folder) {
-  if (!supervisor_ || !supervisor_->startup_message().has_wrapper) return;
-  if (setup_.config.fetch_checkpoint) return;  // the program keeps its checkpoints in another place
-  if (const auto checkpoint = describe_new_checkpoint(folder)) supervisor_->report(*checkpoint);
 }
 
 // Tells the other nodes why this node cannot take part. If there are none, the job ends at once.

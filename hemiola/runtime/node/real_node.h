@@ -63,8 +63,6 @@ class RealNode {
   // Returns false if Program::prepare fails or the job ends meanwhile.
   bool prepare(const Program& program);
   void on_ready(const std::exception* failure);
-  // Tells a supervisor on another machine, which may not see the folder, of a new checkpoint.
-  void report_checkpoint(const std::string& folder);
   void refuse(const std::exception& error);
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }

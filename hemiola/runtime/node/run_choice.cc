@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "hemiola/fleet/launcher_files.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/launch/run_identity.h"
@@ -16,18 +17,17 @@ namespace {
 
 namespace fs = std::filesystem;
 
-bool has_checkpoint_anywhere(const std::string& run) {
-  return has_checkpoint(run) || newer_checkpoint_elsewhere(run);
+bool can_resume(const std::string& run) {
+  return has_checkpoint(run) || fleet::has_open_attempt(run);
 }
 
 // An empty `requested` (Config::resume) means this job's own run in the folder `runs`.
 std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
                              const std::string& runs) {
-  if (!requested.empty()) return resolve_run(requested, has_checkpoint_anywhere);
+  if (!requested.empty()) return resolve_run(requested, can_resume);
   const std::string& run_folder = setup.flags.run_folder;
-  const std::string from =
-      run_folder.empty() ? resolve_run(runs, has_checkpoint_anywhere) : run_folder;
-  if (!checkpoints_in(from + "/checkpoints").empty() || has_checkpoint_anywhere(from)) return from;
+  const std::string from = run_folder.empty() ? resolve_run(runs, can_resume) : run_folder;
+  if (!checkpoints_in(from + "/checkpoints").empty() || can_resume(from)) return from;
   throw Error(
       fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
                   "the folder of another run to --resume",
@@ -56,8 +56,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   Flags& flags = setup.flags;
   const bool has_folder = !flags.run_folder.empty();
   if (resume == kResumeIfAny) {
-    const std::string run =
-        has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint_anywhere);
+    const std::string run = has_folder ? flags.run_folder : resolve_run(runs, can_resume);
     // If the run is still in progress, this node will join it, so it need not wait for the folder.
     // The user sees this error only if the run's nodes fail before they admit this node. The folder
     // is then free, so the error's code asks for a retry.
@@ -65,7 +64,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
       throw Error("the run in " + run + " was still running when node 0 started",
                   ErrorCode::unavailable);
     }
-    if (has_checkpoint_anywhere(run)) return begin_run(setup, "", runs);
+    if (can_resume(run)) return begin_run(setup, "", runs);
     const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
     RunFolder folder = RunFolder::resume(run);
@@ -73,19 +72,19 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
     return folder;
   }
   const std::string from = resume ? source_of_resume(setup, *resume, runs) : "";
-  if (resume) require_newest_results_in(from);
   std::error_code error;
   const bool continues =
       resume && has_run(from) && (!has_folder || fs::equivalent(from, flags.run_folder, error));
-  RunFolder folder = continues    ? RunFolder::resume(from)
+  // The nodes of a killed launcher may still hold the folder, and need no checkpoint.
+  const bool takes_over = continues && setup.leads_fleet && fleet::has_open_attempt(from);
+  RunFolder folder = takes_over   ? RunFolder::join(from, run_id_in(text_in(from + "/lock"), from))
+                     : continues  ? RunFolder::resume(from)
                      : has_folder ? RunFolder::begin(flags.run_folder)
                                   : RunFolder::next(runs);
   flags.run_folder = folder.path();
   flags.run_id = folder.run_id();
-  if (continues) {
-    require_same_checkpoint_folder(setup);
-    remove_checkpoint_host(from);  // it is void
-  }
+  if (continues) require_same_checkpoint_folder(setup);
+  if (continues && fleet::has_open_attempt(from) && !has_checkpoint(from)) return folder;
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
 }
@@ -182,27 +181,6 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
     resume.last = next_sequence(own_folder) - 1;
   }
   return resume;
-}
-
-std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint) {
-  try {
-    const Manifest manifest = read_manifest(checkpoint);
-    ResumeFlags resume = flags_to_resume(checkpoint, manifest);
-    resume.number = resume.last = manifest.sequence;
-    return resume;
-  } catch (const Error&) {
-    return std::nullopt;
-  }
-}
-
-void verify_reported_checkpoint(const ResumeFlags& resume) {
-  try {
-    if (!sees_checkpoint(resume)) throw Error("this host no longer has it");
-    verify(resume.path, read_manifest(resume.path));
-  } catch (const Error& error) {
-    throw Error(fmt::format("cannot resume from {}: {}", resume.path, error.what()),
-                ErrorCode::state_lost);
-  }
 }
 
 bool sees_checkpoint(const ResumeFlags& resume) {

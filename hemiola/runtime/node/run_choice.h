@@ -26,13 +26,6 @@ void announce_folder(const NodeSetup& setup);
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 
-// Returns nullopt if the checkpoint cannot be read.
-std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint);
-
-// For a checkpoint that the launcher has chosen without seeing it. If it is damaged or missing,
-// this throws ErrorCode::state_lost, which makes the launcher choose another.
-void verify_reported_checkpoint(const ResumeFlags& resume);
-
 // Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.
 bool sees_checkpoint(const ResumeFlags& resume);
 

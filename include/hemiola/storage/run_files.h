@@ -43,23 +43,6 @@ bool was_run_in(const std::string& folder);
 // the path of the socket through which nodes are added to the running job and removed from it.
 bool has_foreign_launcher_file(const std::string& folder);
 
-// The note in the file `checkpoint-host`, which says where the newest checkpoint is if the
-// launching machine does not see that disk. It is void once another checkpoint has become the
-// newest in this folder, for example because the user has copied the results here.
-struct RemoteCheckpoint {
-  std::string host, path;
-};
-// A hash of the manifest of the run's newest checkpoint that has one, or 0 if there is none.
-uint64_t hash_of_newest_checkpoint(const std::string& folder);
-// Writes the note, and ignores a failure to do so. `newest_here` is from the function above.
-void note_checkpoint_host(const std::string& folder, const RemoteCheckpoint& checkpoint,
-                          uint64_t newest_here);
-void remove_checkpoint_host(const std::string& folder);
-// The content of the note, unless there is none or it is void.
-std::optional<RemoteCheckpoint> newer_checkpoint_elsewhere(const std::string& folder);
-// Throws an Error that says what to do if there is such a note.
-void require_newest_results_in(const std::string& folder);
-
 // Lists the files that the run has written, and those into which `hemiola export` has converted its
 // model, except for `lock` and the checkpoints.
 std::vector<std::string> files_of_run(const std::string& folder);

@@ -60,8 +60,10 @@ class RunFolder {
   std::set<std::string> preexisting_;  // files that existed before the run and must be kept
 };
 
-// Whether the folder has results of a run: metrics, the final report summary.json, a model, a
-// checkpoint, or a note that these are on another host (run_files.h).
+// Where the launcher of a job on several machines keeps its own files, in a run's folder.
+std::string fleet_folder_in(const std::string& folder);
+
+// Whether the folder has results of a run: metrics, summary.json, a model or a checkpoint.
 bool has_run(const std::string& folder);
 // Whether a process on any machine that sees the folder is working on the run.
 bool is_alive(const std::string& folder);
@@ -83,8 +85,7 @@ std::vector<std::string> places_named(const std::string& name);
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);
-// Whether the folder has a model that was trained for at least one epoch, or notes that the results
-// are on another host.
+// Whether the folder has a model that was trained for at least one epoch.
 bool has_trained_model(const std::string& folder);
 bool has_checkpoint(const std::string& folder);
 

@@ -6,6 +6,7 @@ import glob
 import os
 import secrets
 import shutil
+import socket
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -64,6 +65,26 @@ def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[A
     with open_atomically(path, supersede=True) as file:
         for part in make_parts():
             file.write(part)
+    if "://" not in os.fspath(path):
+        deliver(path)
+
+
+def deliver(path: str | os.PathLike, wait: bool = True) -> None:
+    """Has this machine's agent upload a file or folder that the leader has written.
+
+    Nothing happens without an agent, or if the launcher sees the files. The agent looks for
+    changes once more when the leader's process ends. Wait inside once(), so that the next leader
+    writes the files again if this machine is lost first.
+    """
+    address = os.environ.get("HEMIOLA_AGENT")
+    if not address:
+        return
+    with socket.socket(socket.AF_UNIX) as agent:
+        agent.connect(address)
+        agent.sendall(b"deliver " + os.fsencode(os.path.realpath(path)))
+        agent.shutdown(socket.SHUT_WR)
+        if wait and (error := agent.recv(4096)):
+            raise Error(f"{path} has not reached the launcher: {error.decode(errors='replace')}")
 
 
 @contextlib.contextmanager

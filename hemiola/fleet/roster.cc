@@ -1,0 +1,368 @@
+#include "hemiola/fleet/roster.h"
+
+#include <fmt/format.h>
+#include <signal.h>
+
+#include <algorithm>
+
+#include "hemiola/fleet/gateway.h"
+#include "hemiola/net/membership/membership_server.h"
+
+namespace hemiola::fleet {
+namespace {
+
+std::optional<bool> has_reached(const Status& from, const Status& to) {
+  const auto probe = std::ranges::find(from.probes, to.machine, &Status::Probe::peer);
+  return probe == from.probes.end() ? std::nullopt : std::optional(probe->has_reached);
+}
+
+void end_unseen(ProcessState& state) {
+  if (!std::exchange(state.running, false)) return;
+  state.lost_with_machine = true;
+  state.exit_code = 128 + SIGKILL;
+}
+
+}  // namespace
+
+Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
+    : silence_limit_(silence_limit),
+      now_(now),
+      hears_since_(now),
+      attempt_(saved.id),
+      max_nodes_(saved.max_nodes),
+      membership_(saved.membership) {
+  if (saved.processes.empty()) return;
+  common_ = decode_startup_message(Bytes::copy_of(saved.startup));
+  for (const SavedAttempt::Process& p : saved.processes) {
+    machines_[p.machine] = {.status = {.machine = p.machine, .name = p.host},
+                            .peer = {p.machine},
+                            .last_heard = now,
+                            .is_admitted = true};
+    places_[p.node] = {p.machine, p.local_rank};
+    const ProcessState state{.node = p.node,
+                             .instance = p.instance,
+                             .host = p.host,
+                             .user_program = common_.user_program,
+                             .joins_later = p.joins_later,
+                             .precedes_job = p.precedes_job,
+                             .running = true};
+    processes_[p.node] = {p.machine, state, {p.instance}};
+  }
+  set_leader(membership_.nodes() > 0 ? membership_.members[0].node.value : 0);
+}
+
+SavedAttempt Roster::to_save() const {
+  SavedAttempt saved{attempt_, as_text(encode(common_)), max_nodes_, membership_};
+  for (const auto& [node, p] : processes_) {
+    const uint32_t local_rank = places_.contains(node) ? places_.at(node).local_rank : 0;
+    saved.processes.push_back({p.machine, p.state.host, node, local_rank, p.state.instance,
+                               p.state.joins_later, p.state.precedes_job});
+  }
+  return saved;
+}
+
+// ---- Machines
+
+bool Roster::is_heard(const Machine& machine) const {
+  return machine.peer.channel != 0 && now_ - machine.last_heard < kSuspension;
+}
+
+bool Roster::is_member(const Process& p) const {
+  return membership_.nodes() == 0 || membership_.has(NodeId{p.state.node}, p.state.instance);
+}
+
+bool Roster::runs_member(MachineId machine) const {
+  return std::ranges::any_of(processes_, [&](const auto& entry) {
+    return entry.second.machine == machine && entry.second.state.running && is_member(entry.second);
+  });
+}
+
+bool Roster::runs_process(MachineId machine) const {
+  return std::ranges::any_of(processes_, [&](const auto& entry) {
+    return entry.second.machine == machine && entry.second.state.running;
+  });
+}
+
+void Roster::on_status(const Status& status, uint64_t channel, std::vector<std::string> addresses,
+                       size_t order, Instant now) {
+  Machine& machine = machines_[status.machine];
+  if (machine.peer.channel != channel && runs_member(status.machine))
+    recovered_at_ = now + kRecovery;
+  machine.status = status;
+  machine.peer = {status.machine, channel, std::move(addresses)};
+  machine.order = order;
+  on_heard(status.machine, now);
+  take_states(status);
+  if (status.is_leaving) release_nodes(status.machine);
+  if (status.machine == leader_) has_results_ = !status.is_uploading && !runs_member(leader_);
+}
+
+void Roster::take_states(const Status& status) {
+  for (auto& [node, p] : processes_) {
+    if (p.machine != status.machine || !p.state.running) continue;
+    const auto reported =
+        std::ranges::find(status.processes, p.state.instance, &ProcessState::instance);
+    if (reported == status.processes.end()) {
+      if (p.orders.startup.empty() || status.is_leaving) end_unseen(p.state);
+      continue;
+    }
+    const ProcessState chosen = std::exchange(p.state, *reported);
+    p.state.node = node;
+    p.state.host = chosen.host;
+    p.state.user_program = chosen.user_program;
+    p.state.joins_later = chosen.joins_later;
+    p.state.precedes_job = chosen.precedes_job;
+    p.orders.startup.clear();
+  }
+}
+
+void Roster::on_heard(MachineId machine, Instant now) {
+  const bool was_deaf = std::ranges::all_of(
+      machines_, [&](const auto& entry) { return now - entry.second.last_heard > kOutage; });
+  if (was_deaf) hears_since_ = now;
+  const Instant before = std::exchange(machines_.at(machine).last_heard, now);
+  if (now - before > kOutage && runs_member(machine)) recovered_at_ = now + kRecovery;
+}
+
+// The proposer repeats a proposal that is ignored, unless its links have recovered by then.
+void Roster::on_proposal(const Proposal& proposal, Instant now) {
+  const Membership& next = proposal.membership;
+  if (proposal.attempt != attempt_ || next.nodes() == 0 ||
+      !net::may_replace({proposal.after, next}, membership_))
+    return;
+  const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
+    const auto& [machine, state, orders] = entry.second;
+    const NodeId node{state.node};
+    if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
+      return false;
+    return now < recovered_at_ || machines_.at(machine).peer.channel == 0;
+  });
+  if (is_premature && !refuses_since_) refuses_since_ = now;
+  if (is_premature && now - *refuses_since_ < silence_limit_) return;
+  refuses_since_.reset();
+  membership_ = next;
+  set_leader(next.members[0].node.value);
+}
+
+void Roster::set_leader(uint32_t node) {
+  leader_ = processes_.contains(node) ? processes_.at(node).machine : 0;
+  leaders_.insert(leader_);
+  has_results_ = false;
+}
+
+void Roster::admit_if_tested(Machine& machine) {
+  const Status& own = machine.status;
+  std::vector<std::string> relayed;
+  bool was_reached = false;
+  for (const Machine* other : usable_machines()) {
+    const auto out = has_reached(own, other->status), in = has_reached(other->status, own);
+    was_reached = was_reached || in == true;
+    if (out == true || in == true) continue;
+    if (!out || !in) return;
+    relayed.push_back(fmt::format("{} at {}", other->status.name, other->status.address));
+  }
+  const std::string problem = fmt::format("{} at {} has no connection to or from {}", own.name,
+                                          own.address, fmt::join(relayed, ", "));
+  if (!relayed.empty() && own.is_announced && !was_reached) {
+    notices_.push_back("refused a machine: " + problem);
+    dismissals_[own.machine] = {
+        kFailedStatus,
+        problem + "; open that port, or leave out --announce to have the launcher relay the links"};
+    return;
+  }
+  if (!relayed.empty()) notices_.push_back(problem + ", so the launcher relays these links");
+  machine.is_admitted = true;
+  if (!processes_.empty() && slots() > max_nodes_) {
+    notices_.push_back(
+        fmt::format("{} waits as a spare, because the job may have only {} nodes (--max-nodes)",
+                    own.name, max_nodes_));
+  }
+}
+
+void Roster::update(Instant now) {
+  now_ = now;
+  Instant last_heard = hears_since_;
+  bool hears_member = false;
+  std::set<MachineId> succeeded;
+  for (auto& [id, machine] : machines_) {
+    if (!is_heard(machine)) continue;
+    const Status& status = machine.status;
+    last_heard = std::max(last_heard, machine.last_heard);
+    hears_member = hears_member || runs_member(id);
+    succeeded.insert(status.predecessor);
+    if (!machine.is_admitted) admit_if_tested(machine);
+    if (status.is_leaving && !status.is_uploading && !runs_process(id))
+      dismissals_[id] = {kStoppedEarlyStatus, "this machine has left the job"};
+  }
+  std::vector<MachineId> gone;
+  for (const auto& [id, machine] : machines_) {
+    const Duration silence = last_heard - std::max(machine.last_heard, hears_since_);
+    // A predecessor that still answers has only had its disk cloned.
+    const bool has_ended = succeeded.contains(id) && silence > kOutage;
+    const bool is_given_up = silence >= silence_limit_ && !(hears_member && runs_member(id));
+    if (has_ended || is_given_up || dismissals_.contains(id)) gone.push_back(id);
+  }
+  for (const MachineId id : gone) remove(id);
+  has_waited_ = last_heard - hears_since_ >= silence_limit_;
+
+  for (auto& [node, p] : processes_) {
+    const bool is_held = holds_starts_ && (p.orders.kill || p.orders.signal != 0);
+    if (!p.state.running || !(is_held || (p.orders.kill && !is_heard(machines_.at(p.machine)))))
+      continue;
+    end_unseen(p.state);
+    p.state.killed_by_supervisor = true;
+  }
+}
+
+void Roster::release_nodes(MachineId machine) {
+  std::erase_if(places_, [&](const auto& entry) {
+    if (entry.second.machine == machine) removed_nodes_.push_back(entry.first);
+    return entry.second.machine == machine;
+  });
+}
+
+void Roster::remove(MachineId machine) {
+  release_nodes(machine);
+  for (auto& [node, p] : processes_) {
+    if (p.machine == machine) end_unseen(p.state);
+  }
+  machines_.erase(machine);
+}
+
+Orders Roster::orders_for(MachineId machine) const {
+  Orders orders{attempt_, membership_, leader_};
+  for (const auto& [id, other] : machines_) orders.peers.push_back(other.peer);
+  for (const auto& [node, p] : processes_) {
+    if (p.machine == machine && !holds_starts_) orders.processes.push_back(p.orders);
+  }
+  return orders;
+}
+
+Role Roster::role_of(MachineId machine) const {
+  return machine == leader_           ? Role::leader
+         : leaders_.contains(machine) ? Role::earlier_leader
+                                      : Role::other;
+}
+
+// ---- Attempts
+
+std::vector<const Roster::Machine*> Roster::usable_machines() const {
+  std::vector<const Machine*> usable;
+  for (const auto& [id, machine] : machines_) {
+    if (machine.is_admitted && is_heard(machine) && !machine.status.is_leaving)
+      usable.push_back(&machine);
+  }
+  std::ranges::stable_sort(usable, {}, &Machine::order);
+  return usable;
+}
+
+bool Roster::is_settled() const {
+  return std::ranges::all_of(machines_, [&](const auto& entry) {
+    const Machine& machine = entry.second;
+    if (machine.peer.channel == 0) return has_waited_;
+    if (can_take_over() || !is_heard(machine)) return true;
+    return machine.is_admitted && !machine.status.is_uploading &&
+           now_ - machine.last_heard < kOutage;
+  });
+}
+
+uint32_t Roster::slots() const {
+  uint32_t sum = 0;
+  for (const Machine* machine : usable_machines()) sum += machine->status.slots;
+  return sum;
+}
+
+bool Roster::can_take_over() const {
+  return std::ranges::any_of(processes_,
+                             [](const auto& entry) { return entry.second.state.pid != 0; });
+}
+
+void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes) {
+  attempt_ = attempt;
+  max_nodes_ = max_nodes;
+  membership_ = {};
+  places_.clear();
+  processes_.clear();
+  removed_nodes_.clear();
+  common_ = std::move(common);
+  common_.nodes = static_cast<uint32_t>(take_added_nodes().size());
+  common_.settings.push_back({"cluster.nodes", std::to_string(common_.nodes), "the launcher"});
+  leader_ = places_.at(0).machine;
+  leaders_ = {leader_};
+  has_results_ = true;  // until it reports a process
+  common_.place.rendezvous = address_of_nodes(status_of(leader_).name, leader_);
+}
+
+uint32_t Roster::nodes_on(MachineId machine) const {
+  return static_cast<uint32_t>(
+      std::ranges::count(places_, machine, [](const auto& entry) { return entry.second.machine; }));
+}
+
+void Roster::place(uint32_t node, MachineId machine) {
+  Place free{machine};
+  while (std::ranges::any_of(places_, [&](const auto& entry) { return entry.second == free; }))
+    ++free.local_rank;
+  places_[node] = free;
+}
+
+// Round-robin, so that a row's backup is on another machine.
+std::vector<uint32_t> Roster::take_added_nodes() {
+  std::vector<uint32_t> added;
+  auto machines = usable_machines();
+  const auto nodes = [this](const Machine* machine) { return nodes_on(machine->status.machine); };
+  for (uint32_t node = 0; node < max_nodes_; ++node) {
+    if (places_.contains(node) || processes_.contains(node)) continue;
+    std::erase_if(machines,
+                  [&](const Machine* machine) { return nodes(machine) >= machine->status.slots; });
+    if (machines.empty()) break;
+    place(node, std::ranges::min(machines, {}, nodes)->status.machine);
+    added.push_back(node);
+  }
+  return added;
+}
+
+void Roster::start(StartupMessage startup) {
+  NodePlace& where = startup.place;
+  const uint32_t node = where.self.value;
+  if (!places_.contains(node)) {
+    const auto machines = usable_machines();
+    if (machines.empty()) throw Error("no machine can run it", ErrorCode::unavailable);
+    place(node, machines[node % machines.size()]->status.machine);
+  }
+  const Status& machine = status_of(places_.at(node).machine);
+  where.host = address_of_nodes(machine.name, machine.machine);
+  startup.environment["LOCAL_RANK"] = std::to_string(places_.at(node).local_rank);
+  startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(nodes_on(machine.machine));
+  const ProcessState state{.node = node,
+                           .instance = where.instance,
+                           .host = machine.name,
+                           .user_program = startup.user_program,
+                           .joins_later = where.joins_later,
+                           .precedes_job = where.precedes_job,
+                           .running = true};
+  processes_[node] = {machine.machine, state, {where.instance, as_text(encode(startup))}};
+}
+
+std::vector<ProcessState> Roster::processes() const {
+  std::vector<ProcessState> states;
+  for (const auto& [node, p] : processes_) {
+    states.push_back(p.state);
+    if (p.state.running && !is_heard(machines_.at(p.machine))) states.back().suspended = true;
+  }
+  return states;
+}
+
+bool Roster::is_collecting() const {
+  return std::ranges::any_of(machines_, [&](const auto& entry) {
+    const auto& [id, machine] = entry;
+    if (id == leader_ && !has_results_) return now_ - machine.last_heard < silence_limit_;
+    return machine.status.is_uploading && is_heard(machine);
+  });
+}
+
+bool Roster::has_lost_member() const {
+  return std::ranges::any_of(membership_.members,
+                             [&](const Member& m) { return !places_.contains(m.node.value); });
+}
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,206 @@
+#include "hemiola/fleet/transfer.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "hemiola/core/random.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
+#include "hemiola/launch/this_process.h"
+#include "hemiola/storage/checkpoint_folder.h"
+
+namespace hemiola::fleet {
+namespace {
+
+constexpr size_t kChunkBytes = 64 << 10;
+// One sync of a whole large file would stall the event loop, and with it the relay.
+constexpr uint64_t kSyncBytes = 16 << 20;
+constexpr std::string_view kStagingPrefix = ".incoming-";
+
+std::string manifest_in(const std::string& folder) {
+  return fmt::format("{}/{}", folder, kManifestFile);
+}
+
+void require_plain_name(const std::string& name) {
+  if (name.empty() || name == "." || name == ".." || name.size() > NAME_MAX ||
+      name.find_first_of(std::string_view("/\0", 2)) != name.npos) {
+    throw Error("`" + replace_control_characters(name) +
+                "` is no name of a file in the run's folder");
+  }
+}
+
+void require_written(bool ok, const std::string& path) {
+  if (const int error = errno; !ok)
+    throw DiskError("cannot write " + path + ": " + error_text(error), error);
+}
+
+void remove_listed_files(const std::string& folder) try {
+  const Manifest old = read_manifest(folder);
+  ::unlink(manifest_in(folder).c_str());
+  for (const StoredFile& file : old.files()) ::unlink((folder + "/" + file.name).c_str());
+} catch (const Error&) {
+  return;  // there is no earlier version
+}
+
+}  // namespace
+
+uint64_t file_version(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0) return 0;
+  return mix(mix(info.st_ino, info.st_size), info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
+}
+
+std::vector<Offer::File> files_in_manifest(const Manifest& manifest) {
+  std::vector<Offer::File> files;
+  for (const StoredFile& file : manifest.files()) files.push_back({file.name, file.bytes});
+  return files;
+}
+
+uint64_t OutgoingFiles::add(const std::string& path, const std::string& name) {
+  net::Fd fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
+  struct stat info {};
+  if (!fd || ::fstat(fd.get(), &info) != 0)
+    throw Error("cannot read " + path + ": " + error_text(errno));
+  const auto bytes = static_cast<uint64_t>(info.st_size);
+  offer_.files.push_back({name, bytes});
+  if (bytes > 0) unsent_.emplace_back(std::move(fd), bytes);
+  return bytes;
+}
+
+OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& name) {
+  const std::filesystem::path target(name);
+  OutgoingFiles files;
+  files.offer_ = {.id = random_id(),
+                  .folder = target.parent_path(),
+                  .source = path,
+                  .version = file_version(path)};
+  files.add(path, target.filename());
+  return files;
+}
+
+OutgoingFiles OutgoingFiles::folder(const std::string& path, const std::string& name,
+                                    bool with_tensors) {
+  OutgoingFiles files;
+  const std::string text = read_regular_file(manifest_in(path));
+  files.offer_ = {.id = random_id(), .folder = name, .manifest = text};
+  bool is_intact = true;
+  for (const auto& [file, bytes] : files_in_manifest(parse_manifest(text, manifest_in(path)))) {
+    if (with_tensors || !file.ends_with(".safetensors"))
+      is_intact &= files.add(path + "/" + file, file) == bytes;
+  }
+  if (!is_intact || text != read_regular_file(manifest_in(path)))
+    throw Error(path + " differs from its manifest");
+  return files;
+}
+
+bool OutgoingFiles::on_answer(const Answer& answer) {
+  if (answer.offer != offer_.id) return false;
+  is_wanted_ = answer.wants_chunks;
+  return !is_wanted_;
+}
+
+std::optional<Chunk> OutgoingFiles::next_chunk() {
+  if (!is_wanted_ || unsent_.empty()) return std::nullopt;
+  auto& [fd, left] = unsent_.front();
+  std::string bytes(std::min<uint64_t>(left, kChunkBytes), '\0');
+  if (::read(fd.get(), bytes.data(), bytes.size()) != std::ssize(bytes)) {
+    throw Error("cannot read all of " + (offer_.source.empty() ? offer_.folder : offer_.source));
+  }
+  if ((left -= bytes.size()) == 0) unsent_.pop_front();
+  return Chunk{std::move(bytes)};
+}
+
+void require_inside(const std::string& root, const Offer& offer) {
+  std::string path = root;
+  for (const std::string name : std::filesystem::path(offer.folder)) {
+    require_plain_name(name);
+    refuse_special_file(path += "/" + name);
+  }
+  for (const Offer::File& file : offer.files) require_plain_name(file.name);
+}
+
+std::optional<Answer> IncomingFiles::on(const Offer& offer) {
+  discard();
+  offer_ = offer;
+  const auto begin = [this] {
+    const Place place = choose_(offer_);
+    if (place.folder.empty()) return;
+    staging_ = fmt::format("{}/{}{:x}", place.scratch, kStagingPrefix, random_id());
+    make_folders(staging_, disk());
+    append({});
+  };
+  return advance(begin).value_or(Answer{offer.id, true});
+}
+
+std::optional<Answer> IncomingFiles::on(const Chunk& chunk) {
+  if (staging_.empty()) return std::nullopt;
+  return advance([&] { append(chunk.bytes); });
+}
+
+std::optional<Answer> IncomingFiles::advance(const std::function<void()>& step) {
+  Answer answer{offer_.id};
+  try {
+    step();
+    if (missing_bytes_ > 0) return std::nullopt;
+    if (!staging_.empty()) move_to(choose_(offer_));
+  } catch (const Error& error) {
+    answer.error = error.what();
+    answer.may_retry = dynamic_cast<const DiskError*>(&error) != nullptr;
+  }
+  discard();
+  return answer;
+}
+
+// In the staging folder the files are only numbered.
+void IncomingFiles::append(std::string_view bytes) {
+  if (bytes.size() > missing_bytes_) throw Error("a file is longer than announced");
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
+    require_written(written > 0, folder_of(staging_));
+    bytes.remove_prefix(static_cast<size_t>(written));
+    missing_bytes_ -= static_cast<size_t>(written);
+    if (missing_bytes_ % kSyncBytes < kChunkBytes)
+      require_written(::fdatasync(file_.get()) == 0, folder_of(staging_));
+  }
+  for (; missing_bytes_ == 0 && next_file_ < offer_.files.size(); ++next_file_) {
+    const std::string path = fmt::format("{}/{}", staging_, next_file_);
+    file_ = net::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
+    require_written(static_cast<bool>(file_), folder_of(staging_));
+    missing_bytes_ = offer_.files[next_file_].bytes;
+  }
+}
+
+void IncomingFiles::move_to(const Place& place) {
+  if (place.folder.empty()) return;
+  make_folders(place.folder, disk());
+  if (!place.manifest.empty()) remove_listed_files(place.folder);
+  for (size_t n = 0; n < offer_.files.size(); ++n) {
+    const std::string target = place.folder + "/" + offer_.files[n].name;
+    require_written(::rename(fmt::format("{}/{}", staging_, n).c_str(), target.c_str()) == 0,
+                    target);
+  }
+  require_written(disk().sync_folder(place.folder) == 0, place.folder);
+  if (!place.manifest.empty()) publish_file(manifest_in(place.folder), place.manifest);
+  place.on_arrival();
+}
+
+void IncomingFiles::discard() {
+  file_.reset();
+  next_file_ = missing_bytes_ = 0;
+  std::error_code ignored;
+  if (!staging_.empty()) std::filesystem::remove_all(std::exchange(staging_, {}), ignored);
+}
+
+void IncomingFiles::clean(const std::string& scratch) {
+  std::error_code ignored;
+  for (const std::string& name : names_in(scratch)) {
+    if (name.starts_with(kStagingPrefix))
+      std::filesystem::remove_all(scratch + "/" + name, ignored);
+  }
+}
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,82 @@
+// Sends files over a channel: Offer, Answer, Chunks, Answer. The receiver collects them in a folder
+// of its own and then moves them into place, a manifest last. A broken transfer starts again.
+#pragma once
+
+#include <deque>
+#include <functional>
+
+#include "hemiola/fleet/messages.h"
+#include "hemiola/net/socket.h"
+#include "hemiola/storage/manifest.h"
+
+namespace hemiola::fleet {
+
+// Changes whenever the file does, and is the same on machines that share it. 0 if there is none.
+uint64_t file_version(const std::string& path);
+
+std::vector<Offer::File> files_in_manifest(const Manifest& manifest);
+
+// It keeps the files open, so that a slow transfer outlasts their removal.
+class OutgoingFiles {
+ public:
+  // These throw Error if a file is missing, or differs from the manifest.
+  static OutgoingFiles file(const std::string& path, const std::string& name);
+  // A checkpoint or model.
+  static OutgoingFiles folder(const std::string& path, const std::string& name,
+                              bool with_tensors = true);
+
+  const Offer& offer() const { return offer_; }
+  // Returns true if it ends this transfer.
+  bool on_answer(const Answer& answer);
+  // Nothing unless the receiver wants more. Throws Error if a file has shrunk.
+  std::optional<Chunk> next_chunk();
+
+ private:
+  uint64_t add(const std::string& path, const std::string& name);
+
+  Offer offer_;
+  std::deque<std::pair<net::Fd, uint64_t>> unsent_;  // with the bytes that are left
+  bool is_wanted_ = false;
+};
+
+// Throws Error if the offer's files would be outside `root`, also by way of a symbolic link.
+void require_inside(const std::string& root, const Offer& offer);
+
+// The receiving end of one channel. Errors become answers.
+class IncomingFiles {
+ public:
+  // Where the files go.
+  struct Place {
+    std::string folder;    // empty: they are not wanted
+    std::string manifest;  // replaces that of the offer
+    std::string scratch;   // a folder on the same file system
+    std::function<void()> on_arrival = [] {};
+  };
+  // It is called for an offer, and again when all bytes are there. It may throw Error.
+  using Choose = std::function<Place(const Offer&)>;
+
+  explicit IncomingFiles(Choose choose) : choose_(std::move(choose)) {}
+  ~IncomingFiles() { discard(); }
+
+  std::optional<Answer> on(const Offer& offer);
+  std::optional<Answer> on(const Chunk& chunk);
+
+  // Removes what killed processes have left in a Place::scratch.
+  static void clean(const std::string& scratch);
+
+ private:
+  // Calls `step`, and returns the last answer if the transfer is then over.
+  std::optional<Answer> advance(const std::function<void()>& step);
+  void append(std::string_view bytes);
+  void move_to(const Place& place);
+  void discard();
+
+  const Choose choose_;
+  Offer offer_;
+  std::string staging_;  // empty unless a transfer is under way
+  size_t next_file_ = 0;
+  net::Fd file_;
+  uint64_t missing_bytes_ = 0;  // of file_
+};
+
+}  // namespace hemiola::fleet

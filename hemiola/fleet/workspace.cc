@@ -1,0 +1,175 @@
+#include "hemiola/fleet/workspace.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "hemiola/fleet/launcher_files.h"
+#include "hemiola/fleet/results.h"
+#include "hemiola/io/untrusted.h"
+
+namespace hemiola::fleet {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr Duration kScanInterval = milliseconds(250), kUploadRetryInterval = seconds(2);
+
+// Empty unless `path` is inside `folder`.
+fs::path relative_to(const fs::path& folder, const fs::path& path) {
+  const fs::path relative = path.lexically_relative(fs::weakly_canonical(folder));
+  return relative.empty() || *relative.begin() == ".." ? fs::path() : relative;
+}
+
+// A file keeps its path within the run's folder. Any other goes into files/, with its path within
+// the working directory, or else with its last name.
+fs::path name_at_launcher(const fs::path& path, const fs::path& run_folder) {
+  if (const fs::path inside = relative_to(run_folder, path); !inside.empty()) return inside;
+  const fs::path nearby = relative_to(".", path);
+  return "files" / (nearby.empty() ? path.filename() : nearby);
+}
+
+}  // namespace
+
+Workspace::Workspace(const Welcome& welcome, MachineId self) {
+  for (const std::string& folder :
+       {(fs::path(welcome.working_directory) / welcome.run_folder).string(), welcome.run_folder}) {
+    if (sees_launcher_files(folder, welcome.mark)) path_ = folder;
+  }
+  const std::string parent =
+      path_.empty() ? fs::absolute("runs/.joined").string() : fleet_folder_in(path_);
+  make_folders(parent, disk());
+  // Several agents may share the parent.
+  std::string folder;
+  for (int n = 0; !lock_; ++n) {
+    folder = fmt::format("{}/{}-{}", parent, fs::path(welcome.run_id).filename().string(), n);
+    lock_ = try_to_lock(lock_path_ = folder + ".lock");
+    if (!is_there(lock_path_))
+      throw Error("cannot write into " + parent + "; join from a writable folder");
+  }
+  if (::pread(lock_.get(), &predecessor_, sizeof self, 0) != sizeof self) predecessor_ = 0;
+  if (::pwrite(lock_.get(), &self, sizeof self, 0) < 0)
+    throw Error("cannot write " + lock_path_ + ": " + error_text(errno));
+  if (!path_.empty()) return;
+  path_ = own_folder_.emplace(RunFolder::join(folder, welcome.run_id)).path();
+  IncomingFiles::clean(path_);
+  queue_results();
+}
+
+void Workspace::queue_results() {
+  if (is_shared()) return;
+  for (const char* name : {"checkpoints", "model"})
+    queue_.push_back({path_ + "/" + name, name, true});
+  for (const char* name : kReportFiles) queue_.push_back({path_ + "/" + name, name});
+}
+
+// It leaves out links, and hidden files such as drafts, .git and runs/.joined.
+void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker) {
+  if (is_shared() && !relative_to(path_, path).empty()) return;
+  const fs::path name = name_at_launcher(path, path_);
+  std::error_code error;
+  if (!fs::is_directory(path, error)) return queue_.push_back({path, name, false, asker});
+  for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
+    const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
+    if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {
+      at.disable_recursion_pending();
+    } else if (is_regular_file(at->path().string())) {
+      queue_.push_back({at->path(), inner, false, asker});
+    }
+  }
+}
+
+void Workspace::deliver(const std::string& path, net::Fd asker) {
+  delivered_.insert(path);
+  queue_files(path, std::make_shared<net::Fd>(std::move(asker)));
+}
+
+void Workspace::release_askers() {
+  for (Upload& upload : queue_) upload.asker.reset();
+}
+
+void Workspace::on_process_end(bool as_leader) {
+  queue_results();
+  if (!as_leader) return;
+  delivered_.insert(fs::weakly_canonical(path_));
+  for (const std::string& path : delivered_) queue_files(path, nullptr);
+}
+
+void Workspace::open(const Upload& upload) {
+  std::string path = upload.path;
+  for (const CheckpointPlace& checkpoint : checkpoints_in(upload.path)) {
+    if (has_manifest(checkpoint.path)) path = checkpoint.path;
+  }
+  sending_version_ =
+      file_version(upload.has_manifest ? fs::path(path) / kManifestFile : fs::path(path));
+  if (sending_version_ == 0 || sending_version_ == sent_versions_[upload.name]) return;
+  sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
+                                 : OutgoingFiles::file(path, upload.name);
+}
+
+std::optional<Message> Workspace::next_message(Instant now) {
+  if (queue_.empty() && now >= next_scan_) {
+    next_scan_ = now + kScanInterval;
+    queue_results();
+  }
+  while (!queue_.empty() && now >= next_try_) {
+    try {
+      if (sending_) return sending_->next_chunk();
+      open(queue_.front());
+      if (sending_) return sending_->offer();
+      finish("");
+    } catch (const Error& error) {
+      finish(error.what());  // the next scan finds a result that was being replaced
+    }
+  }
+  return std::nullopt;
+}
+
+void Workspace::on(const Answer& answer, Instant now) {
+  if (!sending_ || !sending_->on_answer(answer)) return;
+  if (answer.may_retry) {
+    next_try_ = now + kUploadRetryInterval;
+    return sending_.reset();
+  }
+  const std::string& name = queue_.front().name;
+  sent_versions_[name] = sending_version_;
+  // With a new checkpoint the launcher drops these two as outdated.
+  if (name == "checkpoints") sent_versions_["report.html"] = sent_versions_["summary.json"] = 0;
+  finish(answer.error);
+}
+
+void Workspace::finish(const std::string& error) {
+  if (const auto& asker = queue_.front().asker; asker && !error.empty()) {
+    ::send(asker->get(), error.data(), error.size(), MSG_NOSIGNAL);
+    asker->reset();
+  }
+  sending_.reset();
+  queue_.pop_front();
+}
+
+IncomingFiles::Place Workspace::place_for(const Offer& offer) {
+  require_inside(path_, offer);
+  const fs::path folder = fs::path(path_) / offer.folder;
+  const auto note_as_sent = [this, offer, folder] {
+    if (!offer.manifest.empty()) {
+      sent_versions_[offer.folder] = file_version(folder / kManifestFile);
+    } else {
+      for (const Offer::File& file : offer.files)
+        sent_versions_[file.name] = file_version(folder / file.name);
+    }
+  };
+  return {folder, offer.manifest, path_, note_as_sent};
+}
+
+// The RunFolder removes itself once it has no results.
+void Workspace::remove() {
+  if (is_shared() || is_uploading()) return;
+  std::error_code ignored;
+  for (const char* name : {"checkpoints", "model", ".earlier"})
+    fs::remove_all(path_ + "/" + name, ignored);
+  for (const char* name : kReportFiles) fs::remove(path_ + "/" + name, ignored);
+  fs::remove(lock_path_, ignored);
+}
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,67 @@
+// The run's folder as the nodes of one machine have it. That is the launcher's if the machine sees
+// it. Otherwise it is a folder in runs/.joined, whose results the agent uploads. It stays there if
+// they have not arrived, so that the next agent of the machine uploads its checkpoint.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "hemiola/fleet/transfer.h"
+#include "hemiola/storage/run_folder.h"
+
+namespace hemiola::fleet {
+
+class Workspace {
+ public:
+  // Throws Error.
+  Workspace(const Welcome& welcome, MachineId self);
+
+  const std::string& path() const { return path_; }
+  bool is_shared() const { return !own_folder_; }
+  MachineId predecessor() const { return predecessor_; }
+
+  // Uploads a program's file or folder. `asker` then gets the first error, if any, and is closed.
+  void deliver(const std::string& path, net::Fd asker);
+  void release_askers();
+  // With `as_leader` it also uploads what the program has added to the folders above.
+  void on_process_end(bool as_leader);
+
+  // The next Offer or Chunk.
+  std::optional<Message> next_message(Instant now);
+  void on(const Answer& answer, Instant now);
+  void on_new_channel() { sending_.reset(); }
+  bool is_uploading() const { return !queue_.empty(); }
+
+  // For the files that the launcher sends.
+  IncomingFiles::Place place_for(const Offer& offer);
+
+  // Deletes what the launcher has got.
+  void remove();
+
+ private:
+  struct Upload {
+    std::string path, name;
+    bool has_manifest = false;
+    std::shared_ptr<net::Fd> asker = nullptr;  // shared by all files of one request
+  };
+
+  void queue_results();
+  void queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker);
+  // Sets sending_ unless there is nothing new to send.
+  void open(const Upload& upload);
+  void finish(const std::string& error);
+
+  std::string path_, lock_path_;
+  net::Fd lock_;
+  MachineId predecessor_ = 0;
+  std::optional<RunFolder> own_folder_;
+
+  std::set<std::string> delivered_;  // the paths of deliver()
+  std::deque<Upload> queue_;
+  std::optional<OutgoingFiles> sending_;  // the first of the queue
+  uint64_t sending_version_ = 0;
+  std::map<std::string, uint64_t> sent_versions_;  // by name
+  Instant next_scan_, next_try_;
+};
+
+}  // namespace hemiola::fleet

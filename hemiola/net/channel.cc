@@ -1,0 +1,54 @@
+#include "hemiola/net/channel.h"
+
+#include <memory>
+
+namespace hemiola::net {
+namespace {
+
+constexpr size_t kMaxChannelMessageBytes = 16 << 20;
+constexpr int kChannelUnsentBytes = 64 << 10;
+
+const TlsContext& context_for_shared_keys() {
+  static const TlsContext context{TlsSettings{}};
+  return context;
+}
+
+}  // namespace
+
+Channel::Channel(Connector::Result connection, Instant now)
+    : fd_(std::move(connection.fd)),
+      link_(fd_.get(), NodeId{connection.dialled}, NodeId{!connection.dialled},
+            kMaxChannelMessageBytes,
+            std::make_unique<TlsSession>(context_for_shared_keys(), connection.dialled,
+                                         connection.key)),
+      last_heard_(now) {
+  configure_connection(fd_.get(), static_cast<int>(kSilenceLimit.seconds() * 1e3));
+  limit_unsent_bytes(fd_.get(), kChannelUnsentBytes);
+  link_.flush();
+}
+
+void Channel::send(const Bytes& message) {
+  link_.add(Kind{}, Generation{}, message);
+  if (!link_.blocked()) link_.flush();
+}
+
+void Channel::watch(std::vector<pollfd>& fds) const {
+  fds.push_back({fd_.get(), static_cast<short>(POLLIN | (link_.blocked() ? POLLOUT : 0)), 0});
+}
+
+std::vector<Bytes> Channel::serve(Instant now) {
+  std::vector<Bytes> messages;
+  link_.receive(false, [&](Envelope&& envelope) {
+    last_heard_ = now;
+    if (!envelope.body.empty()) messages.push_back(std::move(envelope.body));
+  });
+  if (now - last_heard_ >= kSilenceLimit) fail("no answer");
+  if (now >= next_heartbeat_) {
+    next_heartbeat_ = now + kHeartbeat;
+    link_.add(Kind{}, Generation{}, {});
+  }
+  link_.flush();
+  return messages;
+}
+
+}  // namespace hemiola::net
