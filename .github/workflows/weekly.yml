@@ -20,7 +20,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [scripts/test.sh --all, make asan, scripts/fuzz.sh 600, make swarm SECONDS=1800]
+        command: [scripts/test.sh --all, scripts/test_oldest.sh, make asan, scripts/fuzz.sh 600,
+                  make swarm SECONDS=1800]
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v5

@@ -56,7 +56,8 @@ def main() -> None:
         per_device_train_batch_size=options.micro_batch_size,
         per_device_eval_batch_size=options.micro_batch_size,
         gradient_accumulation_steps=options.micro_batches,
-        logging_steps=10, eval_on_start=True, eval_strategy="steps", eval_steps=50, save_steps=50)
+        logging_steps=10, eval_on_start=True, eval_strategy="steps",
+        eval_steps=min(50, options.steps), save_steps=50)
     trainer = Trainer(model, arguments, train_dataset=examples[:-held_out],
                       eval_dataset=examples[-held_out:])
     trainer.train()

@@ -14,6 +14,7 @@ import transformers
 import transformers_program as program
 from framework_faults import notes, run_with_faults
 from jobs import Job
+from packaging.version import Version
 from records import curves_of, seconds_spent
 
 import hemiola
@@ -112,6 +113,8 @@ def test_local_steps_log_metrics_of_all_nodes_and_save_the_averaged_model(scheme
     {}, {"eval_strategy": "epoch", "save_strategy": "best", "logging_strategy": "epoch",
          "save_total_limit": 1, "dataloader_num_workers": 1, "label_smoothing_factor": 0.1}])
 def test_on_one_node_the_trainer_agrees_with_the_original_trainer(arguments):
+    if arguments and Version(transformers.__version__) < Version("5.15"):
+        pytest.skip("the original adds up the smoothed losses of a step instead of averaging them")
     arguments = arguments | {"dropout": 0, "num_train_epochs": 3}
     ours = train_alone(program.make(output_dir="ours", **arguments))
     original = program.make(transformers.Trainer, output_dir="original", **arguments)

@@ -18,7 +18,7 @@ from typing import Any
 from .._core import Error
 
 # The releases of requirements/oldest.in and of requirements/all.in.
-TESTED_RELEASES = {"accelerate": ((1, 16), (1, 16)), "lightning": ((2, 6), (2, 6)),
+TESTED_RELEASES = {"accelerate": ((1, 4), (1, 16)), "lightning": ((2, 6), (2, 6)),
                    "transformers": ((5, 3), (5, 27)), "trl": ((1, 0), (1, 21))}
 
 

@@ -13,6 +13,7 @@ from .._frameworks import check_version
 
 for _package in ("torch", "accelerate", "transformers"):
     import_optional(_package, "hemiola.transformers")
+check_version("accelerate")
 check_version("transformers")
 
 from ..torch._environment import hide_launcher  # noqa: E402
