@@ -83,7 +83,8 @@ def test_local_steps_log_metrics_of_all_nodes_and_save_the_averaged_model(scheme
                                     has_faults, scheme)
     exact_steps = {noted["step"] for noted in notes("micro_batches") if not noted["is_local"]}
     assert exact_steps == ({1} if has_faults else set())
-    assert faults.steps_with_operations() == ({*range(3, 25, 3)}, {9, 18, 24})
+    # Before the first step, the nodes agree on the trackers' runs.
+    assert faults.steps_with_operations() == ({*range(0, 25, 3)}, {0, 9, 18, 24})
 
     logs = [logs for logs in result["history"] if "loss" in logs]
     assert [entry["step"] for entry in logs] == [*range(3, 25, 3)]
