@@ -129,7 +129,8 @@ struct Offer {
   // Of a single file: its path and file_version() at the sender.
   std::string source;
   uint64_t version = 0;
-  auto fields() { return std::tie(id, folder, files, manifest, source, version); }
+  bool removes = false;  // the program has deleted that file
+  auto fields() { return std::tie(id, folder, files, manifest, source, version, removes); }
 };
 
 // The next bytes of the files, which never belong to two of them.

@@ -20,6 +20,9 @@ inline constexpr const char* kReportFiles[] = {"metrics.jsonl", "record.json", "
 // model also reads the model beside it.
 inline constexpr const char* kResumedCheckpoint = ".earlier/checkpoints/resumed";
 
+// Where it gets LaunchOptions::inputs.
+inline constexpr const char* kInputsFolder = ".inputs";
+
 // Whether a program's file may not have this path in the run's folder.
 bool is_reserved(const std::string& name);
 

@@ -82,6 +82,16 @@ OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& na
   return files;
 }
 
+OutgoingFiles OutgoingFiles::removal(const std::string& name) {
+  const std::filesystem::path target(name);
+  OutgoingFiles files;
+  files.offer_ = {.id = random_id(),
+                  .folder = target.parent_path(),
+                  .files = {{target.filename()}},
+                  .removes = true};
+  return files;
+}
+
 OutgoingFiles OutgoingFiles::folder(const std::string& path, const std::string& name,
                                     bool with_tensors) {
   OutgoingFiles files;
@@ -129,6 +139,12 @@ std::optional<Answer> IncomingFiles::on(const Offer& offer) {
   const auto begin = [this] {
     const Place place = choose_(offer_);
     if (place.folder.empty()) return;
+    if (offer_.removes) {
+      for (const Offer::File& file : offer_.files)
+        ::unlink((place.folder + "/" + file.name).c_str());
+      ::rmdir(place.folder.c_str());  // if it is empty
+      return;
+    }
     staging_ = fmt::format("{}/{}{:x}", place.scratch, kStagingPrefix, random_id());
     make_folders(staging_, disk());
     append({});

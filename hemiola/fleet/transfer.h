@@ -21,6 +21,7 @@ class OutgoingFiles {
  public:
   // These throw Error if a file is missing, or differs from the manifest.
   static OutgoingFiles file(const std::string& path, const std::string& name);
+  static OutgoingFiles removal(const std::string& name);
   // A checkpoint or model.
   static OutgoingFiles folder(const std::string& path, const std::string& name,
                               bool with_tensors = true);

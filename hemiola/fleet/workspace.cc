@@ -1,6 +1,7 @@
 #include "hemiola/fleet/workspace.h"
 
 #include <fmt/core.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -16,6 +17,12 @@ namespace fs = std::filesystem;
 
 constexpr Duration kScanInterval = milliseconds(250), kUploadRetryInterval = seconds(2);
 
+time_t change_time(const std::string& path) {
+  struct stat info {};
+  ::stat(path.c_str(), &info);
+  return info.st_ctime;
+}
+
 // Empty unless `path` is inside `folder`.
 fs::path relative_to(const fs::path& folder, const fs::path& path) {
   const fs::path relative = path.lexically_relative(fs::weakly_canonical(folder));
@@ -23,11 +30,11 @@ fs::path relative_to(const fs::path& folder, const fs::path& path) {
 }
 
 // A file keeps its path within the run's folder. Any other goes into files/, with its path within
-// the working directory, or else with its last name.
+// the working directory, or else with its whole path.
 fs::path name_at_launcher(const fs::path& path, const fs::path& run_folder) {
   if (const fs::path inside = relative_to(run_folder, path); !inside.empty()) return inside;
   const fs::path nearby = relative_to(".", path);
-  return "files" / (nearby.empty() ? path.filename() : nearby);
+  return "files" / (nearby.empty() ? path.relative_path() : nearby);
 }
 
 }  // namespace
@@ -64,7 +71,7 @@ void Workspace::queue_results() {
   for (const char* name : kReportFiles) queue_.push_back({path_ + "/" + name, name});
 }
 
-// It leaves out links, and hidden files such as drafts, .git and runs/.joined.
+// Of a folder it leaves out what was there before, links, and hidden files such as drafts.
 void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker) {
   if (is_shared() && !relative_to(path_, path).empty()) return;
   const fs::path name = name_at_launcher(path, path_);
@@ -74,9 +81,15 @@ void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {
       at.disable_recursion_pending();
-    } else if (is_regular_file(at->path().string())) {
+    } else if (is_regular_file(at->path().string()) &&
+               change_time(at->path()) >= change_time(lock_path_)) {
       queue_.push_back({at->path(), inner, false, asker});
     }
+  }
+  for (const auto& [sent, version] : sent_versions_) {
+    if (!sent.starts_with(name.string() + "/")) continue;
+    const std::string source = path + sent.substr(name.string().size());
+    if (version != 0 && !is_there(source)) queue_.push_back({source, sent});
   }
 }
 
@@ -93,7 +106,9 @@ void Workspace::on_process_end(bool as_leader) {
   queue_results();
   if (!as_leader) return;
   delivered_.insert(fs::weakly_canonical(path_));
-  for (const std::string& path : delivered_) queue_files(path, nullptr);
+  for (const std::string& path : delivered_) {
+    if (is_there(path)) queue_files(path, nullptr);
+  }
 }
 
 void Workspace::open(const Upload& upload) {
@@ -103,9 +118,13 @@ void Workspace::open(const Upload& upload) {
   }
   sending_version_ =
       file_version(upload.has_manifest ? fs::path(path) / kManifestFile : fs::path(path));
-  if (sending_version_ == 0 || sending_version_ == sent_versions_[upload.name]) return;
-  sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
-                                 : OutgoingFiles::file(path, upload.name);
+  if (sending_version_ == sent_versions_[upload.name]) return;
+  if (sending_version_ != 0) {
+    sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
+                                   : OutgoingFiles::file(path, upload.name);
+  } else if (upload.name.starts_with("files/")) {
+    sending_ = OutgoingFiles::removal(upload.name);  // frameworks rotate their checkpoints
+  }
 }
 
 std::optional<Message> Workspace::next_message(Instant now) {
@@ -166,7 +185,7 @@ IncomingFiles::Place Workspace::place_for(const Offer& offer) {
 void Workspace::remove() {
   if (is_shared() || is_uploading()) return;
   std::error_code ignored;
-  for (const char* name : {"checkpoints", "model", ".earlier"})
+  for (const char* name : {"checkpoints", "model", ".earlier", kInputsFolder})
     fs::remove_all(path_ + "/" + name, ignored);
   for (const char* name : kReportFiles) fs::remove(path_ + "/" + name, ignored);
   fs::remove(lock_path_, ignored);

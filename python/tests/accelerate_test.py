@@ -201,7 +201,6 @@ def test_a_trigger_ends_a_pass_after_its_step_and_automatic_checkpoints_are_rota
     accelerator.save_model(model, "model")
     accelerator.run.finish()
     assert sorted(os.listdir("output/checkpoints")) == ["checkpoint_2", "checkpoint_3"]
-    assert {Path("output").absolute(), Path("model").absolute()} <= accelerator._output_paths()
 
     stock = accelerate.Accelerator()
     loaded = prepared(stock)[0]

@@ -15,8 +15,9 @@ from typing import Any, BinaryIO
 from .._core import Error
 from .optional import import_optional
 
+_DELIVERY_WAIT_S = 1200  # then the upload goes on alone, before the program counts as hung
 _DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
-_STAGING_PREFIX = ".incomplete-"
+STAGING_PREFIX = ".incomplete-"
 _LOCK = "lock"
 
 
@@ -65,24 +66,24 @@ def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[A
     with open_atomically(path, supersede=True) as file:
         for part in make_parts():
             file.write(part)
-    if "://" not in os.fspath(path):
-        deliver(path)
+    deliver(path)
 
 
 def deliver(path: str | os.PathLike, wait: bool = True) -> None:
-    """Has this machine's agent upload a file or folder that the leader has written.
+    """Has this machine's agent upload a file or folder that the leader has written or deleted.
 
     Nothing happens without an agent, or if the launcher sees the files. The agent looks for
     changes once more when the leader's process ends. Wait inside once(), so that the next leader
     writes the files again if this machine is lost first.
     """
     address = os.environ.get("HEMIOLA_AGENT")
-    if not address:
+    if not address or "://" in os.fspath(path):
         return
-    with socket.socket(socket.AF_UNIX) as agent:
+    with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(TimeoutError):
         agent.connect(address)
         agent.sendall(b"deliver " + os.fsencode(os.path.realpath(path)))
         agent.shutdown(socket.SHUT_WR)
+        agent.settimeout(_DELIVERY_WAIT_S)
         if wait and (error := agent.recv(4096)):
             raise Error(f"{path} has not reached the launcher: {error.decode(errors='replace')}")
 
@@ -95,10 +96,10 @@ def staging_folder(parent: str | os.PathLike) -> Iterator[Path]:
     holds a lock, and removes only the folders of writers that have failed.
     """
     os.makedirs(parent, exist_ok=True)
-    for other in Path(parent).glob(f"{_STAGING_PREFIX}*"):
+    for other in Path(parent).glob(f"{STAGING_PREFIX}*"):
         if not _is_in_use(other):
             shutil.rmtree(other, ignore_errors=True)
-    with (tempfile.TemporaryDirectory(prefix=_STAGING_PREFIX, dir=parent) as folder,
+    with (tempfile.TemporaryDirectory(prefix=STAGING_PREFIX, dir=parent) as folder,
           Path(folder, _LOCK).open("w") as lock):
         with contextlib.suppress(OSError):  # some file systems have no locks
             fcntl.flock(lock, fcntl.LOCK_EX)

@@ -8,6 +8,8 @@ Within a step nobody waits, because the nodes run different iterations, and loca
 wait for each other. A block that a failure interrupts there is noticed, but not repeated.
 """
 
+from collections.abc import Callable
+
 from .. import _core
 from .._frameworks.collectives import Collectives
 from .._runtime.exit import flush_output
@@ -17,6 +19,7 @@ class MainProcess:
     def __init__(self, collectives: Collectives) -> None:
         self._collectives = collectives
         self._run = collectives.run
+        self.before_closing: Callable[[], None] = lambda: None  # called on the leader
         self._waits = True
         self._answer_in_section: bool | None = None
         self._answer_in_step: bool | None = None  # the last one for which nobody has waited
@@ -56,6 +59,7 @@ class MainProcess:
     def _close_section(self) -> None:
         has_led, self._answer_in_section = self._answer_in_section, None
         if has_led:
+            self.before_closing()
             flush_output()
             self._collectives.any(True)
         self._run._random_state.advance()

@@ -9,7 +9,7 @@ from typing import Any
 
 import accelerate
 
-from .._base.publish import staging_folder
+from .._base.publish import STAGING_PREFIX, deliver, staging_folder
 from .._core import Error
 from .._frameworks import patch_attributes
 from ._trackers import Trackers
@@ -36,6 +36,7 @@ class SingleWriter(accelerate.Accelerator):
             return True
         if is_main := self._training.main_process.is_this_one():
             self._trackers.take_over()
+            self._training.main_process.before_closing = self._deliver
         return is_main
 
     is_local_main_process = is_last_process = is_main_process
@@ -87,13 +88,13 @@ class SingleWriter(accelerate.Accelerator):
             return
         super().save(obj, f, safe_serialization)
         if isinstance(f, str | os.PathLike):
-            self._saved_paths.add(Path(f).absolute())
+            self._note_output(f)
 
     def save_model(self, model: Any, save_directory: str | os.PathLike, *arguments: Any,
                    **options: Any) -> None:
         if self.is_main_process:
             super().save_model(model, save_directory, *arguments, **options)
-            self._saved_paths.add(Path(save_directory).absolute())
+            self._note_output(save_directory)
 
     def save_state(self, output_dir: Any = None, *arguments: Any, **options: Any) -> Path:
         """Saves in the main process. The files appear when all of them are complete.
@@ -107,15 +108,34 @@ class SingleWriter(accelerate.Accelerator):
             with (staging_folder(folder) as staging,
                   patch_attributes(project, automatic_checkpoint_naming=False)):
                 super().save_state(str(staging), *arguments, **options)
-            self._saved_paths.add(folder.absolute())
+            self._note_output(folder)
             if project.automatic_checkpoint_naming and project.total_limit:
                 _remove_oldest(folder, project.total_limit)
         return folder
 
-    def _output_paths(self) -> set[Path]:
-        """The folders and files that the script is known to write. They may be nested or gone."""
-        return self._saved_paths | {Path(folder).absolute()
-                                    for folder in (self.project_dir, self.logging_dir) if folder}
+    def prepare_model(self, model: Any, *arguments: Any, **options: Any) -> Any:
+        # Most scripts save past the Accelerator. A method of the instance would break deepcopy().
+        if "HEMIOLA_AGENT" in os.environ and hasattr(type(model), "save_pretrained"):
+            save = type(model).save_pretrained
+
+            @functools.wraps(save)
+            def save_and_note(instance: Any, save_directory: Any, *rest: Any, **named: Any) -> Any:
+                result = save(instance, save_directory, *rest, **named)
+                self._note_output(save_directory)
+                return result
+
+            type(model).save_pretrained = save_and_note
+        return super().prepare_model(model, *arguments, **options)
+
+    def _note_output(self, path: str | os.PathLike) -> None:
+        if STAGING_PREFIX not in os.fspath(path):  # a hook of save_state()
+            self._saved_paths.add(Path(path).absolute())
+            self._deliver(wait=False)
+
+    def _deliver(self, wait: bool = True) -> None:
+        for path in (self.project_dir, self.logging_dir, *self._saved_paths):
+            if path and os.path.exists(path):
+                deliver(path, wait)
 
 
 def _remove_oldest(newest: Path, limit: int) -> None:

@@ -5,6 +5,7 @@ Collectives.once(). The metrics of a step or an epoch are written within such an
 """
 
 import csv
+import os
 from functools import partial
 from typing import Any
 
@@ -15,6 +16,7 @@ from lightning.pytorch.loggers.csv_logs import ExperimentWriter
 from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.utilities import rank_zero_only
 
+from .._base.publish import deliver
 from .._frameworks import pair_with_saved, save_each
 from .._frameworks.collectives import Collectives
 from .._runtime import trackers
@@ -28,6 +30,8 @@ def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
     rank_zero_only.rank = 0 if is_writer else 1
     if is_writer and trainer.strategy.run:
         for logger in trainer.loggers:
+            if isinstance(logger, CSVLogger | TensorBoardLogger):
+                deliver(logger.root_dir, wait=False)
             if isinstance(logger, CSVLogger) and trainer.global_step > 0:
                 _continue_csv_file(logger)
             elif isinstance(logger, WandbLogger) and logger._id:
@@ -57,6 +61,11 @@ class _AppendingWriter(ExperimentWriter):
         pass
 
 
+def _portable(path: str) -> str:
+    """Machines may have different working directories."""
+    return path.removeprefix(os.getcwd() + "/") if path != os.getcwd() else "."
+
+
 def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
     """After join(), makes all nodes use the leader's folders and runs, and only one write."""
     # Each process has chosen its own folder version_N at its start.
@@ -64,13 +73,13 @@ def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
     versions, folders = collectives.from_leader(lambda: (
         save_each(loggers, _version_of),
-        save_each(savers, lambda saver: str(saver.dirpath))))
+        save_each(savers, lambda saver: _portable(str(saver.dirpath)))))
     for logger, version in pair_with_saved(loggers, versions):
         for kind, field in _VERSION_FIELDS.items():
             if isinstance(logger, kind):
                 setattr(logger, field, version)
     for saver, folder in pair_with_saved(savers, folders):
-        saver.dirpath = folder
+        saver.dirpath = folder if "://" in folder else os.path.abspath(folder)
     if trainer.loggers and trainer.enable_autolog_hparams:
         collectives.once(partial(_log_hyperparams, trainer))
     log_metrics = trainer._logger_connector.log_metrics

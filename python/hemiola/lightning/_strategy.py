@@ -18,6 +18,7 @@ from lightning.pytorch.strategies import SingleDeviceStrategy
 from lightning.pytorch.trainer.states import TrainerFn
 
 from .. import torch as hemiola_torch
+from .._base.publish import deliver
 from .._core import Error
 from .._frameworks.collectives import Collectives
 from .._frameworks.named_sums import StepMetrics
@@ -321,11 +322,16 @@ class Strategy(SingleDeviceStrategy):
             content = checkpoint if is_final else connector.dump_checkpoint(
                 weights_only="optimizer_states" not in checkpoint)
             self.checkpoint_io.save_checkpoint(content, filepath, storage_options=storage_options)
+            deliver(filepath)
 
         self._once(write)
 
     def remove_checkpoint(self, filepath: Any) -> None:
-        self._once(lambda: self.checkpoint_io.remove_checkpoint(filepath))
+        def remove() -> None:
+            self.checkpoint_io.remove_checkpoint(filepath)
+            deliver(filepath, wait=False)
+
+        self._once(remove)
 
     def _once(self, action: Callable[[], None]) -> None:
         if self._collectives:

@@ -16,7 +16,7 @@ from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
-from .._base.publish import staging_folder
+from .._base.publish import deliver, staging_folder
 from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
@@ -51,6 +51,7 @@ class SingleWriter:
         def write() -> None:
             with staging_folder(target) as staging:
                 save(str(staging), _internal_call=True)
+            deliver(target)
 
         self._collectives.once(write)
 
@@ -95,6 +96,8 @@ class SingleWriter:
 
     def _on_writer_change(self, is_writer: bool) -> None:
         self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
+        if is_writer:
+            deliver(self.args.output_dir, wait=False)
         if not is_writer or self._tracker_runs is None:
             return
         # The progress bar and the integrations were initialized while this node was not the writer,
@@ -141,6 +144,7 @@ class SingleWriter:
                 self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
             rotate_checkpoints(output_dir, self.args.save_total_limit,
                                self.state.best_model_checkpoint, use_mtime=True)
+            deliver(output_dir, wait=self.control.should_training_stop)
 
         self._collectives.once(write)
         if self.args.load_best_model_at_end and name not in os.listdir(output_dir):
