@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "cli/recorded_cost.h"
+#include "data/files/source.h"
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -54,10 +55,53 @@ int exit_code_of(const std::function<void()>& training) {
   }
 }
 
+// Data that this machine lacks may be on the others.
+std::vector<std::pair<std::string, std::string>> data_files_of(const Job& job) try {
+  std::vector<std::pair<std::string, std::string>> files;
+  for (const char* key : {"data.train", "data.valid", "data.test", "data.train_labels",
+                          "data.test_labels", "data.vocab", "data.analogies", "data.similarity"}) {
+    if (job.engine.text(key).empty()) continue;
+    for (const std::string& file : listed_files(job.engine.text(key))) {
+      if (!is_there(file)) return {};
+      files.emplace_back(key, file);
+    }
+  }
+  return files;
+} catch (const MissingFile&) {
+  return {};
+}
+
+// It reads the copies of its data if there are any, but has the same settings as the other nodes.
+Job job_of_launcher() {
+  JobText text;
+  std::map<std::string, std::string> copies;
+  for (const NamedSetting& s : launcher_settings()) {
+    if (s.where != kCopiedInput) {
+      text.add({s.key, s.text, false, s.where, ""});
+    } else if (!copies.emplace(s.key, s.text).second) {
+      copies[s.key] += "," + s.text;
+    }
+  }
+  Job written = make_job(text);
+  if (copies.empty()) return written;
+  for (const auto& [key, files] : copies) text.add({key, files, false, kCopiedInput, ""});
+  Job job = make_job(text);
+  job.engine = written.engine;
+  return job;
+}
+
 int train_on_own_nodes(const Job& job, const Config& config, LaunchOptions launching = {}) {
   if (job.engine.nodes() == 1 && !job.engine.survives() && !launching.has_fleet() &&
       launching.program.empty()) {
     return exit_code_of([&] { run(config, training_program(job)); });
+  }
+  if (!launching.starts_nodes) launching.inputs = data_files_of(job);
+  if (!launching.listen.empty() && job.engine.shares_memory() &&
+      job.engine.text("cluster.min_nodes") == "1") {
+    EventStream(config.output)
+        .log(Level::warning,
+             "a built-in model chooses its scheme for the nodes with which it begins; to make good "
+             "use of several machines, wait for them with --min-nodes");
   }
   if (launching.program.empty()) launching.program = this_program();
   return launch(config, launching);
@@ -264,9 +308,7 @@ int join_command(const Command& command) {
 int node_command() {
   if (!has_supervisor())
     throw Error("`hemiola node` is internal and must be started by Hemiola's launcher");
-  JobText text;
-  for (const NamedSetting& s : launcher_settings()) text.add({s.key, s.text, false, s.where, ""});
-  const Job job = make_job(text);
+  const Job job = job_of_launcher();
   try {
     run(config_for(job), training_program(job));
     return 0;

@@ -232,6 +232,7 @@ class Agent {
     if (orders.request != 0 && orders.request != before.request)
       child.process->request(static_cast<NodeProcess::Request>(orders.request));
     if (orders.signal != 0 && before.signal == 0) child.process->interrupt(orders.signal);
+    if (orders.signal != 0) workspace_->release_askers();  // the launcher waits for the files
     if (orders.kill) child.process->kill();
   }
 
@@ -248,6 +249,10 @@ class Agent {
     } else if (flags.resume &&
                hash_of_manifest_in(flags.resume.path) != flags.resume.manifest_hash) {
       flags.resume.path = std::filesystem::path(welcome_.working_directory) / flags.resume.path;
+    }
+    for (NamedSetting& setting : startup.settings) {
+      if (setting.where == kCopiedInput)
+        setting.text = std::filesystem::path(workspace_->path()) / setting.text;
     }
     flags.run_folder = workspace_->path();
     flags.folder_is_explicit = true;

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "hemiola/io/publish.h"
 #include "hemiola/io/untrusted.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/launch/this_process.h"
@@ -117,20 +118,25 @@ uint32_t Fleet::begin(const Flags& flags) {
         {"cluster.max_nodes", std::to_string(config_.max_nodes()), "the launcher"});
   }
   roster_.begin(random_id(), std::move(common), config_.max_nodes());
-  unsent_resume_ =
-      roster_.status_of(roster_.leader()).sees_run_folder ? ResumeFlags{} : flags.resume;
+  owes_first_files_ = (flags.resume || !options_.inputs.empty()) &&
+                      !roster_.status_of(roster_.leader()).sees_run_folder;
   return roster_.common_startup().nodes;
 }
 
 void Fleet::start(const NodePlace& place, uint32_t restarts) {
   StartupMessage startup = startup_message_for(roster_.common_startup(), place, restarts);
   startup.flags.next_checkpoint = results_.next_checkpoint();
+  const bool is_first =
+      place.self == NodeId{0} && place.precedes_job && roster_.has(roster_.leader());
+  for (size_t n = 0; is_first && n < options_.inputs.size(); ++n) {
+    startup.settings.push_back({options_.inputs[n].first, copy_of_input(n), kCopiedInput});
+  }
   roster_.start(std::move(startup));
 }
 
 // Machines may return or be replaced, so a job that has ended for the lack of them starts again.
 void Fleet::end(JobPolicy::Result& result) {
-  unsent_resume_ = {};
+  owes_first_files_ = false;
   const bool has_succeeded =
       result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
   if (has_succeeded && !roster_.has_results()) {
@@ -185,19 +191,32 @@ void Fleet::wait(std::vector<pollfd> fds) {
 }
 
 void Fleet::send_orders() {
-  if (!roster_.has(roster_.leader())) unsent_resume_ = {};
-  roster_.hold_starts(static_cast<bool>(unsent_resume_));
+  if (!roster_.has(roster_.leader())) owes_first_files_ = false;
+  roster_.hold_starts(owes_first_files_);
   files_.save(roster_.to_save());
   for (Connection& to : connections_) {
     if (to.machine == 0 || to.is_dismissed) continue;
     if (!roster_.has(to.machine)) to.channel.fail("it was given up");
     const Bytes orders = encode_message(roster_.orders_for(to.machine));
     if (std::exchange(to.orders, as_text(orders)) != as_text(orders)) to.channel.send(orders);
-    if (unsent_resume_ && to.machine == roster_.leader() && to.outgoing.empty()) {
-      to.outgoing = results_.files_to_resume(unsent_resume_);
-      to.send(to.outgoing.front().offer());
-    }
+    if (owes_first_files_ && to.machine == roster_.leader() && to.outgoing.empty())
+      send_first_files(to);
   }
+}
+
+std::string Fleet::copy_of_input(size_t index) const {
+  const std::filesystem::path file = options_.inputs[index].second;
+  if (roster_.status_of(roster_.leader()).sees_run_folder) return std::filesystem::absolute(file);
+  return fmt::format("{}/{}/{}", kInputsFolder, index, file.filename().string());
+}
+
+void Fleet::send_first_files(Connection& to) {
+  to.outgoing = results_.files_to_resume(roster_.common_startup().flags.resume);
+  for (size_t n = 0; n < options_.inputs.size(); ++n) {
+    to.outgoing.push_back(
+        OutgoingFiles::file(follow_links(options_.inputs[n].second), copy_of_input(n)));
+  }
+  to.send(to.outgoing.front().offer());
 }
 
 bool Fleet::exchange(std::vector<pollfd> fds) {
@@ -332,12 +351,13 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
 void Fleet::on_answer(Connection& from, const Answer& answer) {
   if (from.outgoing.empty() || !from.outgoing.front().on_answer(answer)) return;
   if (!answer.error.empty()) {
-    throw Error(fmt::format("cannot send the checkpoint to {}: {}", from.address, answer.error),
-                ErrorCode::unavailable);
+    throw Error(
+        fmt::format("cannot send the checkpoint or the data to {}: {}", from.address, answer.error),
+        ErrorCode::unavailable);
   }
   from.outgoing.pop_front();
   if (!from.outgoing.empty()) return from.send(from.outgoing.front().offer());
-  unsent_resume_ = {};
+  owes_first_files_ = false;
   has_news_ = true;
 }
 

@@ -55,7 +55,9 @@ class Fleet final : public Machines {
   };
 
   void print_how_to_join() const;
+  std::string copy_of_input(size_t index) const;
   void send_orders();
+  void send_first_files(Connection& to);
   // Returns false if one of `fds` is ready, or the roster may have changed.
   bool exchange(std::vector<pollfd> fds);
   void on_connection(net::Connector::Result result, Instant now);
@@ -88,7 +90,7 @@ class Fleet final : public Machines {
 
   bool needs_all_hosts_;  // at the start, an unreachable one is likely a mistake
   std::optional<Instant> lacks_machines_since_;
-  ResumeFlags unsent_resume_;  // until node 0's machine has its files
+  bool owes_first_files_ = false;  // node 0's machine still lacks the checkpoint or the inputs
   std::optional<Instant> disk_fails_since_;
   bool has_news_ = false;
 };

@@ -34,9 +34,14 @@ struct LaunchOptions {
   std::string listen;
   bool starts_nodes = true;  // false: it only waits for those machines
   uint16_t port = 0;         // at which each machine accepts the links of the others; 0: any
+  // Settings' keys, each with a file that the first node gets a copy of. The copies appear in its
+  // launcher_settings(), with kCopiedInput as their `where`.
+  std::vector<std::pair<std::string, std::string>> inputs;
 
   bool has_fleet() const { return !hosts.empty() || !listen.empty(); }
 };
+
+inline constexpr const char* kCopiedInput = "the launcher's copy";
 
 // The default of cluster.max_nodes with --listen. Rows of `exact` tables grow with it.
 inline constexpr uint32_t kMaxNodesWhenListening = 32;
