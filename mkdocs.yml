@@ -113,6 +113,7 @@ nav:
       - Exactness against cost: concepts/trade-offs.md
   - Operations:
       - Launching: guides/launching.md
+      - guides/rented-machines.md
       - Ray: python/ray.md
       - guides/runs.md
       - Reports: guides/reports.md
@@ -141,6 +142,7 @@ nav:
       - Contributing: contributing.md
       - The cluster:
           - protocols/cluster.md
+          - protocols/fleet.md
           - protocols/wire.md
       - Steps:
           - protocols/exact-steps.md

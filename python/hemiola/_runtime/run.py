@@ -20,7 +20,7 @@ import numpy as np
 from .._base.arrays import whole_number
 from .._base.errors import is_disk_full
 from .._base.events import EventCallback
-from .._base.publish import save_model_file
+from .._base.publish import deliver, save_model_file
 from .._core import Error
 from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, state as _state
@@ -364,6 +364,15 @@ class Run:
             _exit.flush_output()  # the output must not be lost if this process fails
             return ""
         self._engine.call("once", call_and_flush)
+
+    def deliver(self, path: str | os.PathLike) -> None:
+        """Sends a file or folder to the launcher, unless that sees it. Call it inside once().
+
+        With --listen or --hosts it arrives in files/ in the run's folder, as that of save() does.
+        """
+        if not os.path.exists(path):
+            raise Error(f"this node has no {path}; call deliver() in the once() that writes it")
+        deliver(path)
 
     def checkpoint(self) -> None:
         """Requests a checkpoint at the next boundary, in addition to those of checkpoint.every.
