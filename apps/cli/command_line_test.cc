@@ -30,11 +30,31 @@ TEST(CommandLine, Run_takes_flags_and_settings_up_to_the_program) {
   EXPECT_EQ(std::get<EarlyExit>(parse({"run", "job.toml"})).status, 2);
 }
 
-TEST(CommandLine, The_remote_wrapper_does_not_parse_the_arguments_of_its_command) {
-  const auto c = std::get<Command>(parse({"node", "--exec", "--", "./mine", "--help", "--"}));
-  EXPECT_EQ(c.verb, Verb::remote_wrapper);
+TEST(CommandLine, Join_with_an_address_does_not_parse_the_arguments_of_its_command) {
+  const auto c =
+      std::get<Command>(parse({"join", "--announce", "me:9", "home:7", "-n", "2", "--port", "8",
+                               "--token-file", "t", "./mine", "--help", "--"}));
+  EXPECT_EQ(c.verb, Verb::join_launcher);
+  EXPECT_EQ((Words{c.joining.address, c.joining.announce, c.joining.token_file}),
+            (Words{"home:7", "me:9", "t"}));
+  EXPECT_EQ(c.joining.nodes, 2u);
+  EXPECT_EQ(c.launching.port, 8);
   EXPECT_EQ(c.launching.command, (Words{"./mine", "--help", "--"}));
+  EXPECT_EQ(std::get<Command>(parse({"join", "[::1]:7"})).launching.command, Words{});
+  EXPECT_EQ(std::get<Command>(parse({"join", "-", "--", "mine"})).joining.address, "-");
+  EXPECT_THROW(parse({"join", "home:7", "sync.scheme=bsp", "mine"}), Error);
   EXPECT_EQ(std::get<Command>(parse({"node"})).verb, Verb::node);
+}
+
+TEST(CommandLine, A_launcher_that_listens_needs_no_nodes_of_its_own) {
+  const auto c =
+      std::get<Command>(parse({"run", "--listen", "7", "-n", "0", "--token-file", "t", "mine"}));
+  EXPECT_EQ(c.launching.listen, "7");
+  EXPECT_FALSE(c.launching.starts_nodes);
+  EXPECT_EQ(c.overrides, Words{"cluster.secret_file=t"});
+  EXPECT_TRUE(
+      std::get<Command>(parse({"train", "a.toml", "--listen", "7"})).launching.starts_nodes);
+  EXPECT_THROW(parse({"run", "--port", "8", "mine"}), Error);
 }
 
 TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {

@@ -194,7 +194,7 @@ class ModelJob {
     p.report.last_work.loop_end = kLastLoopEnd - 1;
     if (p.is_member && random_.chance(0.8))
       p.report.last_work.items = {{std::to_string(++counter_), ""}};
-    constexpr int kCodes[] = {0, 1, 75, 127, 130, 134, 137, 139, 143, kLostOverSsh};
+    constexpr int kCodes[] = {0, 1, 75, 127, 130, 134, 137, 139, 143, 255};
     constexpr int kStatuses[] = {kFailedStatus, kRetryStatus, kFencedStatus,
                                  kNodeOnlyFailureStatus};
     if (now_ + kHangLimit + seconds(5) < fate_at_ && random_.chance(0.05)) {  // its host goes dark

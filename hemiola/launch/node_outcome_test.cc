@@ -21,16 +21,6 @@ TEST(NodeReports, Messages_may_arrive_byte_by_byte_and_only_the_first_outcome_co
   EXPECT_EQ(reports.so_far().outcome->reason, "r, j and f");
 }
 
-TEST(NodeReports, The_newest_checkpoint_is_taken_once_and_its_bytes_are_no_other_messages) {
-  const std::string messages = encode_checkpoint_report({.path = "old", .number = 1}) +
-                               encode_checkpoint_report({.path = "jfr/c", .number = 2});
-  NodeReports reports;
-  for (const char& byte : messages) reports.append({&byte, 1});
-  EXPECT_FALSE(reports.so_far().joined || reports.so_far().finishing);
-  EXPECT_EQ(reports.take_checkpoint().value().path, "jfr/c");
-  EXPECT_FALSE(reports.take_checkpoint());
-}
-
 TEST(NodeReports, The_last_work_may_follow_the_outcome) {
   NodeReports reports;
   reports.append(encode_outcome({}) + encode_last_work({{{"one", ""}, {"two", "detail"}}, 3}));

@@ -88,5 +88,13 @@ TEST(Secret, A_user_supplied_secret_file_must_be_long_enough_and_private) {
   expect_error_containing("/no/such/file", [&] { read_secret_file("/no/such/file"); });
 }
 
+TEST(Secret, The_token_is_taken_out_of_the_environment) {
+  ::setenv("HEMIOLA_TOKEN", "short", 1);
+  EXPECT_THROW(take_token(""), Error);
+  ::setenv("HEMIOLA_TOKEN", "0123456789abcdef\n", 1);
+  EXPECT_EQ(take_token(""), "0123456789abcdef");
+  EXPECT_EQ(take_token(""), "");
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -23,6 +23,8 @@ StartupMessage example() {
   startup.flags.resume = {"runs/x/checkpoints/ckpt-000007", 6, 8, 7, 9};
   startup.place = {NodeId{2}, "unix:/tmp/a", "here", "unix:/tmp/b", "secret"};
   startup.place.store_socket = "/tmp/store";
+  startup.place.agent = "unix:/tmp/agent";
+  startup.flags.next_checkpoint = 10;
   startup.place.joins_later = true;
   startup.place.instance = uint64_t{1} << 63 | 5;
   return startup;
@@ -57,6 +59,8 @@ TEST(StartupMessage, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.place.rendezvous, "unix:/tmp/b");
   EXPECT_EQ(decoded.place.secret, "secret");
   EXPECT_EQ(decoded.place.store_socket, "/tmp/store");
+  EXPECT_EQ(decoded.place.agent, "unix:/tmp/agent");
+  EXPECT_EQ(decoded.flags.next_checkpoint, 10U);
   EXPECT_TRUE(decoded.place.joins_later);
   EXPECT_EQ(decoded.place.instance, uint64_t{1} << 63 | 5);
 }

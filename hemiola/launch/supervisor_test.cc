@@ -11,23 +11,20 @@
 #include <string>
 
 #include "hemiola/io/temp_folder.h"
+#include "hemiola/launch/local_machine.h"
 #include "hemiola/launch/node_outcome.h"
 #include "hemiola/launch/supervisor_link.h"
 
 namespace hemiola {
 namespace {
 
-// The scripts also run this test program as the remote wrapper or as a node. The role is chosen
+// The scripts also run this test program as a node. That is decided
 // during static initialisation, because main() belongs to the test framework.
 [[maybe_unused]] const bool kIsTestRunner = [] {
-  const char* role = std::getenv("HEMIOLA_TEST_ROLE");
-  if (role == nullptr) return true;
-  const std::string argument = std::getenv("HEMIOLA_TEST_ARGUMENT");
-  const bool is_wrapper = std::string(role) == "wrapper";
-  ::unsetenv("HEMIOLA_TEST_ROLE");
-  if (is_wrapper) ::_exit(run_remote_wrapper({"bash", "-c", argument}));
+  const char* setting = std::getenv("HEMIOLA_TEST_SETTING");
+  if (setting == nullptr) return true;
   try {
-    if (launcher_settings().at(0).text != argument) ::_exit(9);
+    if (launcher_settings().at(0).text != setting) ::_exit(9);
     SupervisorLink::of_this_process()->report(JobOver{.ok = true});
   } catch (const Error&) {
     ::_exit(8);
@@ -53,11 +50,8 @@ class Supervise : public testing::Test {
     prepare("left", {.status = kLeftStatus});
     // This script replaces the `hemiola` program. It runs no real membership store, so the
     // supervisor sees a job that has not begun, until a node has advanced it.
-    options_.program = executable("hemiola", fmt::format(R"(
-      [ "$1" = node ] || exec sleep 1000
-      [ "$2" = --exec ] || exec bash {}
-      HEMIOLA_TEST_ROLE=wrapper HEMIOLA_TEST_ARGUMENT="$6" exec {})",
-                                                         folder_.path("node"), self_));
+    options_.program = executable(
+        "hemiola", "[ $1 = node ] || exec sleep 1000; exec bash " + folder_.path("node"));
   }
   ~Supervise() override { ::sigprocmask(SIG_SETMASK, &signal_mask_, nullptr); }
 
@@ -72,11 +66,6 @@ class Supervise : public testing::Test {
     folder_.write(name, kJoinedMessage + encode_outcome(outcome));
   }
 
-  void use_ssh() {
-    options_.hosts = {"localhost", "127.0.0.1"};
-    options_.ssh = executable("ssh", "exec sh -c \"$2\"");
-  }
-
   int run_program(const std::string& script) {
     options_.command = {"bash", "-c", in_folder(script)};
     return run();
@@ -89,10 +78,8 @@ class Supervise : public testing::Test {
 
   int run() {
     testing::internal::CaptureStderr();
-    const int status = supervise(config_, flags_, options_, [this] {
-      ++checkpoint_searches_;
-      return ResumeFlags{};
-    });
+    LocalMachine machine(config_, options_);
+    const int status = supervise(config_, flags_, machine, [] { return ResumeFlags{}; });
     printed_ = testing::internal::GetCapturedStderr();
     return status;
   }
@@ -107,7 +94,6 @@ class Supervise : public testing::Test {
   EngineConfig config_;
   Flags flags_;
   LaunchOptions options_;
-  int checkpoint_searches_ = 0;
   std::string printed_;
 };
 
@@ -183,25 +169,12 @@ TEST_F(Supervise, A_crash_and_failed_restarts_cost_only_their_node) {
             0);
 }
 
-TEST_F(Supervise, A_host_that_refuses_ssh_is_tried_until_it_returns) {
-  use_ssh();
-  options_.ssh = executable("ssh", in_folder(R"(
-    [ -e down ] && for n in 1 2 3; do mkdir refused$n 2>/dev/null && exit 255; done
-    exec sh -c "$2"
-  )"));
-  EXPECT_EQ(run_program(R"(
-    case $RANK$HEMIOLA_RESTARTS in
-      00) touch up; await back; send done;;
-      10) await up; send advanced; touch down; kill -KILL $$;;
-      14) touch back; send done;;
-    esac)"),
-            0);
-}
-
 TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {
   prepare("lost", {kRetryStatus, ErrorCode::state_lost, "any words"});
-  EXPECT_EQ(run_built_in("send lost"), kRetryStatus);
-  EXPECT_EQ(checkpoint_searches_, 3);
+  config_.cluster.nodes = 1;
+  config_.cluster.max_nodes = 2;
+  EXPECT_EQ(run_built_in("echo $HEMIOLA_RESTARTS >> starts; send lost"), kRetryStatus);
+  EXPECT_EQ(folder_.read("starts"), "0\n1\n2\n");
 }
 
 // Whether another process is still running when the last member fails is a matter of timing, so it
@@ -211,9 +184,9 @@ TEST_F(Supervise, An_error_in_the_last_member_fails_the_job_although_another_pro
   EXPECT_EQ(run_built_in(R"(
     if mkdir first 2>/dev/null; then await replaced; send alone; exit 5; fi
     if mkdir second 2>/dev/null; then kill -KILL $$; fi
-    touch replaced; exec sleep 1000)"),
+    echo once >> replaced; exec sleep 1000)"),
             kFailedStatus);
-  EXPECT_EQ(checkpoint_searches_, 0);
+  EXPECT_EQ(folder_.read("replaced"), "once\n");
 }
 
 TEST_F(Supervise, The_job_fails_if_a_node_that_it_needs_to_begin_keeps_failing) {
@@ -256,28 +229,10 @@ TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_j
 }
 
 TEST_F(Supervise, The_supervisor_link_provides_the_settings_and_can_be_used_only_once) {
-  const std::string node = "HEMIOLA_TEST_ROLE=node HEMIOLA_TEST_ARGUMENT=bsp " + self_;
+  const std::string node = "HEMIOLA_TEST_SETTING=bsp " + self_;
   EXPECT_EQ(run_program(node), 0);
   EXPECT_EQ(run_program(node + "; " + node), 8);
   EXPECT_EQ(SupervisorLink::of_this_process(), nullptr);
-}
-
-TEST_F(Supervise, Over_ssh_reported_outcomes_are_not_confused_with_exit_codes) {
-  use_ssh();
-  EXPECT_EQ(run_program("echo $RANK $LOCAL_RANK 'a  b' > $RANK"), 0);
-  EXPECT_EQ(folder_.read("1"), "1 0 a  b\n");
-  EXPECT_EQ(run_program("[ $RANK = 1 ] && send left && exit 9; send done"), 0);
-  EXPECT_EQ(run_program("exit 4"), 4);
-  EXPECT_EQ(run_program("exit 255"), 1);
-  EXPECT_EQ(run_program("send joined"), 1);
-  EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
-}
-
-TEST_F(Supervise, Over_ssh_the_job_is_also_restarted_if_a_node_reports_that_its_state_is_lost) {
-  use_ssh();
-  prepare("lost", {kRetryStatus, ErrorCode::state_lost, "any words"});
-  EXPECT_EQ(run_program("send lost"), kRetryStatus);
-  EXPECT_EQ(checkpoint_searches_, 3);
 }
 
 }  // namespace
