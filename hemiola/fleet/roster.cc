@@ -86,8 +86,7 @@ bool Roster::runs_process(MachineId machine) const {
 void Roster::on_status(const Status& status, uint64_t channel, std::vector<std::string> addresses,
                        size_t order, Instant now) {
   Machine& machine = machines_[status.machine];
-  if (machine.peer.channel != channel && runs_member(status.machine))
-    recovered_at_ = now + kRecovery;
+  if (machine.peer.channel != channel) on_outage_end(status.machine, now);
   machine.status = status;
   machine.peer = {status.machine, channel, std::move(addresses)};
   machine.order = order;
@@ -121,7 +120,13 @@ void Roster::on_heard(MachineId machine, Instant now) {
       machines_, [&](const auto& entry) { return now - entry.second.last_heard > kOutage; });
   if (was_deaf) hears_since_ = now;
   const Instant before = std::exchange(machines_.at(machine).last_heard, now);
-  if (now - before > kOutage && runs_member(machine)) recovered_at_ = now + kRecovery;
+  if (now - before > kOutage) on_outage_end(machine, now);
+}
+
+void Roster::on_outage_end(MachineId machine, Instant now) {
+  if (!runs_member(machine)) return;
+  if (now >= recovered_at_) recovers_since_ = now;
+  recovered_at_ = now + kRecovery;
 }
 
 // The proposer repeats a proposal that is ignored, unless its links have recovered by then.
@@ -130,16 +135,16 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
   if (proposal.attempt != attempt_ || next.nodes() == 0 ||
       !net::may_replace({proposal.after, next}, membership_))
     return;
+  // A channel that keeps breaking must not hold up the job for ever.
+  const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
   const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
     const auto& [machine, state, orders] = entry.second;
     const NodeId node{state.node};
     if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
       return false;
-    return now < recovered_at_ || machines_.at(machine).peer.channel == 0;
+    return is_recovering || (machines_.at(machine).peer.channel == 0 && !has_waited_);
   });
-  if (is_premature && !refuses_since_) refuses_since_ = now;
-  if (is_premature && now - *refuses_since_ < silence_limit_) return;
-  refuses_since_.reset();
+  if (is_premature) return;
   membership_ = next;
   set_leader(next.members[0].node.value);
 }

@@ -97,6 +97,7 @@ class Roster {
   bool runs_member(MachineId machine) const;
   bool runs_process(MachineId machine) const;
   void place(uint32_t node, MachineId machine);
+  void on_outage_end(MachineId machine, Instant now);
   void take_states(const Status& status);
   void set_leader(uint32_t node);
   void admit_if_tested(Machine& machine);
@@ -105,10 +106,9 @@ class Roster {
 
   const Duration silence_limit_;
   Instant now_;
-  Instant hears_since_;      // some machine has been heard all the time since
-  bool has_waited_ = false;  // that has been so for the silence limit
-  Instant recovered_at_;
-  std::optional<Instant> refuses_since_;  // the current series of proposals that were held back
+  Instant hears_since_;                    // some machine has been heard all the time since
+  bool has_waited_ = false;                // that has been so for the silence limit
+  Instant recovers_since_, recovered_at_;  // from the latest series of outages
   std::map<MachineId, Machine> machines_;
   std::vector<std::string> notices_;
   std::map<MachineId, Dismissal> dismissals_;
