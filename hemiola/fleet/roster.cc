@@ -16,6 +16,11 @@ std::optional<bool> has_reached(const Status& from, const Status& to) {
   return probe == from.probes.end() ? std::nullopt : std::optional(probe->has_reached);
 }
 
+const ProcessState* process_in(const Status& status, uint64_t instance) {
+  const auto found = std::ranges::find(status.processes, instance, &ProcessState::instance);
+  return found == status.processes.end() ? nullptr : &*found;
+}
+
 void end_unseen(ProcessState& state) {
   if (!std::exchange(state.running, false)) return;
   state.lost_with_machine = true;
@@ -48,7 +53,9 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                              .running = true};
     processes_[p.node] = {p.machine, state, {p.instance}};
   }
-  set_leader(membership_.nodes() > 0 ? membership_.members[0].node.value : 0);
+  set_leader(membership_.nodes() > 0  ? membership_.members[0].instance
+             : processes_.contains(0) ? processes_.at(0).state.instance
+                                      : 0);
 }
 
 SavedAttempt Roster::to_save() const {
@@ -93,15 +100,17 @@ void Roster::on_status(const Status& status, uint64_t channel, std::vector<std::
   on_heard(status.machine, now);
   take_states(status);
   if (status.is_leaving) release_nodes(status.machine);
-  if (status.machine == leader_) has_results_ = !status.is_uploading && !runs_member(leader_);
+  if (status.machine != leader_) return;
+  if (const auto* process = process_in(status, leading_instance_))
+    awaits_leaders_end_ = process->running;
+  has_results_ = !awaits_leaders_end_ && !status.is_uploading;
 }
 
 void Roster::take_states(const Status& status) {
   for (auto& [node, p] : processes_) {
     if (p.machine != status.machine || !p.state.running) continue;
-    const auto reported =
-        std::ranges::find(status.processes, p.state.instance, &ProcessState::instance);
-    if (reported == status.processes.end()) {
+    const ProcessState* reported = process_in(status, p.state.instance);
+    if (!reported) {
       if (p.orders.startup.empty() || status.is_leaving) end_unseen(p.state);
       continue;
     }
@@ -146,12 +155,17 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
   });
   if (is_premature) return;
   membership_ = next;
-  set_leader(next.members[0].node.value);
+  if (next.members[0].instance != leading_instance_) set_leader(next.members[0].instance);
 }
 
-void Roster::set_leader(uint32_t node) {
-  leader_ = processes_.contains(node) ? processes_.at(node).machine : 0;
+void Roster::set_leader(uint64_t instance) {
+  leading_instance_ = instance;
+  leader_ = 0;
+  for (const auto& [node, p] : processes_) {
+    if (p.state.instance == instance) leader_ = p.machine;
+  }
   leaders_.insert(leader_);
+  awaits_leaders_end_ = true;
   has_results_ = false;
 }
 
@@ -294,6 +308,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes) 
   common_.settings.push_back({"cluster.nodes", std::to_string(common_.nodes), "the launcher"});
   leader_ = places_.at(0).machine;
   leaders_ = {leader_};
+  awaits_leaders_end_ = false;
   has_results_ = true;  // until it reports a process
   common_.place.rendezvous = address_of_nodes(status_of(leader_).name, leader_);
 }
@@ -346,6 +361,8 @@ void Roster::start(StartupMessage startup) {
                            .precedes_job = where.precedes_job,
                            .running = true};
   processes_[node] = {machine.machine, state, {where.instance, as_text(encode(startup))}};
+  if (node == 0 && machine.machine == leader_ && membership_.nodes() == 0)
+    leading_instance_ = where.instance;
 }
 
 std::vector<ProcessState> Roster::processes() const {
@@ -360,8 +377,10 @@ std::vector<ProcessState> Roster::processes() const {
 bool Roster::is_collecting() const {
   return std::ranges::any_of(machines_, [&](const auto& entry) {
     const auto& [id, machine] = entry;
-    if (id == leader_ && !has_results_) return now_ - machine.last_heard < silence_limit_;
-    return machine.status.is_uploading && is_heard(machine);
+    if (id != leader_) return machine.status.is_uploading && is_heard(machine);
+    const ProcessState* process = process_in(machine.status, leading_instance_);
+    return (machine.status.is_uploading || (process && process->running)) &&
+           now_ - machine.last_heard < silence_limit_;
   });
 }
 

@@ -71,7 +71,7 @@ class Roster {
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
 
   bool is_collecting() const;
-  // Whether the leader has ended, and its files have arrived.
+  // Whether the leader's machine has reported its end, and its files have arrived.
   bool has_results() const { return has_results_; }
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;
@@ -99,7 +99,7 @@ class Roster {
   void place(uint32_t node, MachineId machine);
   void on_outage_end(MachineId machine, Instant now);
   void take_states(const Status& status);
-  void set_leader(uint32_t node);
+  void set_leader(uint64_t instance);
   void admit_if_tested(Machine& machine);
   void release_nodes(MachineId machine);
   void remove(MachineId machine);
@@ -130,6 +130,8 @@ class Roster {
 
   MachineId leader_ = 0;
   std::set<MachineId> leaders_;  // of this attempt
+  uint64_t leading_instance_ = 0;
+  bool awaits_leaders_end_ = false;  // it is known to have run, and its end has not been reported
   bool has_results_ = true;
 };
 
