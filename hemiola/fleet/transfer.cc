@@ -129,8 +129,15 @@ void require_inside(const std::string& root, const Offer& offer) {
   for (const std::string name : std::filesystem::path(offer.folder)) {
     require_plain_name(name);
     refuse_special_file(path += "/" + name);
+    if (path.size() + 1 + NAME_MAX >= PATH_MAX) throw Error("the path of a file is too long");
+    if (is_regular_file(path)) throw Error(replace_control_characters(path) + " is no folder");
   }
-  for (const Offer::File& file : offer.files) require_plain_name(file.name);
+  for (const Offer::File& file : offer.files) {
+    require_plain_name(file.name);
+    const std::string target = path + "/" + file.name;
+    if (std::error_code ignored; std::filesystem::is_directory(target, ignored))
+      throw Error(replace_control_characters(target) + " is a folder");
+  }
 }
 
 std::optional<Answer> IncomingFiles::on(const Offer& offer) {

@@ -40,7 +40,8 @@ class OutgoingFiles {
   bool is_wanted_ = false;
 };
 
-// Throws Error if the offer's files would be outside `root`, also by way of a symbolic link.
+// Throws Error if the offer's files would be outside `root`, also by way of a symbolic link, or
+// if their paths are impossible, which no retry would change.
 void require_inside(const std::string& root, const Offer& offer);
 
 // The receiving end of one channel. Errors become answers.
