@@ -32,6 +32,7 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
   const std::filesystem::path folder = offer.folder;
   std::string name = folder / kManifestFile;
   if (!offer.manifest.empty()) {
+    if (offer.removes) throw Error("a checkpoint or model cannot be removed");
     // A manifest names only files beside it.
     const Manifest manifest = parse_manifest(offer.manifest, "the manifest");
     if (offer.files != files_in_manifest(manifest))
