@@ -91,11 +91,11 @@ class Batches:
 
 
 class _Epoch:
-    """Presents the batches of an epoch as an ExactStep needs them."""
+    """The PassData of a DataLoader with indices."""
 
     def __init__(self, batches: Batches, limit: float, accumulation: int, num_workers: int) -> None:
         self.key = batches.key
-        self.batches = batches
+        self._batches = batches
         self._count = int(min(limit, len(batches.indices)))
         self._accumulation = accumulation
         self._num_workers = num_workers
@@ -105,23 +105,26 @@ class _Epoch:
         return range(self._count)[step * self._accumulation:(step + 1) * self._accumulation]
 
     def batch(self, step: int) -> list[Any]:
-        return [index for number in self.numbers(step) for index in self.batches.indices[number]]
+        return [index for number in self.numbers(step) for index in self._batches.indices[number]]
 
     def is_last(self, step: int) -> bool:
         return not self.numbers(step + 1)
 
     def micro_batch(self, step: int, index: int) -> list[Any]:
-        return self.batches.indices[self.numbers(step)[index]]
+        return self._batches.indices[self.numbers(step)[index]]
 
     def micro_batch_count(self, step: int) -> int:
         return len(self.numbers(step))
 
+    def load(self, step: int, index: int) -> Any:
+        return self._batches.load(self.numbers(step)[index])
+
     def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
         number = self.numbers(step)[index]
-        note_examples(self.batches.indices[number])
+        note_examples(self._batches.indices[number])
         if not self._num_workers:
-            return self.batches.load(number)
-        self._prefetcher = self._prefetcher or Prefetcher(self.batches.load, self._num_workers)
+            return self._batches.load(number)
+        self._prefetcher = self._prefetcher or Prefetcher(self._batches.load, self._num_workers)
         predicted = [self.numbers(step + ahead)[later] for ahead, later in upcoming()
                      if later < self.micro_batch_count(step + ahead)]
         return self._prefetcher.get(number, predicted)
@@ -193,20 +196,13 @@ class StepLoop:
         for thing, saved in zip(objects.values(), variables):
             _state.restore(thing, _state.decode(saved))
 
-    def micro_batch_count(self, epoch: int, index: int) -> int:
-        """It is 0 after the epoch's end. On a stream, no call may go back to an earlier step."""
-        return self._data_of(epoch).micro_batch_count(index)
-
-    def is_last(self, epoch: int, index: int) -> bool:
-        return self._data_of(epoch).is_last(index)
-
     def take(self, epoch: int, index: int) -> Step:
         """Returns the step that has begun, with the data of step number `index` of that epoch."""
         if self.begin() is None:
             raise Error("the job's training is over, but the framework asks for another step; to "
                         "train for longer, start a new job from one of the framework's checkpoints")
         self._taken_index, self._index = self._index, None
-        data = self._data_of(epoch)
+        data = self.data_of(epoch)
         if self._stream:
             self._stream.compare_if_due(self._run, epoch, index,
                                         ends_loop=self._taken_index == self._max_steps - 1)
@@ -217,18 +213,13 @@ class StepLoop:
         """Undoes take() for a step that the framework has skipped, so that it is not counted."""
         self._index = self._taken_index
 
-    def load(self, epoch: int, number: int) -> Any:
-        data = self._data_of(epoch)
-        if isinstance(data, StreamPass):
-            return data.get(*divmod(number, self._accumulation))
-        return data.batches.load(number)
-
     def close(self) -> None:
         self._run._stepper.end_step()
         self._close_epoch()
         self._steps.close()
 
-    def _data_of(self, epoch: int) -> _Epoch | StreamPass:
+    def data_of(self, epoch: int) -> _Epoch | StreamPass:
+        """On a stream, no call on the result may go back to an earlier step."""
         if self._stream:
             return StreamPass(self._stream, epoch)
         if self._epoch is None or epoch != self._epoch_number:

@@ -92,11 +92,11 @@ class Training:
 
         A process that arrived there would run no iteration, and lack the variables that they set.
         """
-        loop = self._loop
-        while (index := loop.begin()) is not None and loop.micro_batch_count(number, index):
-            is_last, first_batch = loop.is_last(number, index), index * self.accumulation
+        loop, data = self._loop, self._loop.data_of(number)
+        while (index := loop.begin()) is not None and data.micro_batch_count(index):
+            is_last = data.is_last(index)
             yield StepIterations(self.run, loop.take(number, index), is_last, self._optimizers,
-                                 lambda: loop.load(number, first_batch))
+                                 lambda: data.load(index, 0))
             if is_last:
                 return
 

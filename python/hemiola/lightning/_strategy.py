@@ -226,17 +226,18 @@ class Strategy(SingleDeviceStrategy):
         batches = trainer.fit_loop.epoch_loop.batch_progress
         epoch, accumulation = trainer.current_epoch, trainer.accumulate_grad_batches
         index = batches.current.ready // accumulation
-        last = index * accumulation + self._loop.micro_batch_count(epoch, index) - 1
+        data = self._loop.data_of(epoch)
+        last = index * accumulation + data.micro_batch_count(index) - 1
         if last < batches.current.ready:  # `ckpt_path` is from the end of a stream
             raise StopIteration
-        batch = self._loop.load(epoch, last)
+        batch = data.load(index, last % accumulation)
         if trainer.check_val_every_n_epoch is None and trainer.num_training_batches == math.inf:
             # A stream's short last step must not move later validations into the middle of steps.
             last = (index + 1) * accumulation - 1
         batches.increment_by(last - batches.current.ready)
         fetcher = trainer.fit_loop._data_fetcher
         fetcher.fetched = last
-        if self._loop.is_last(epoch, index):
+        if data.is_last(index):
             fetcher.length = last + 1
         self._step = self._loop.take(epoch, index)
         return batch

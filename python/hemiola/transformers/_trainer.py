@@ -171,7 +171,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             return
         self._planned_steps = self.state.max_steps
         steps_done = self._position[1]
-        if epoch < self._position[0] or not self._loop.micro_batch_count(epoch, steps_done):
+        if epoch < self._position[0] or not self._loop.data_of(epoch).micro_batch_count(steps_done):
             return
         if steps_done:
             with self._collectives.local(), self._loop.undoing_changes():
@@ -201,7 +201,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                       num_items_in_batch: None) -> torch.Tensor:
         if step is None:
             return torch.zeros((), device=self.args.device)
-        if self._loop.is_last(self._position[0], step.index):
+        if self._loop.data_of(self._position[0]).is_last(step.index):
             self.control.should_epoch_stop = True  # Trainer does not know a stream's length
         model.train()
         self.optimizer.train()  # a schedule-free optimizer changes the parameters in this call

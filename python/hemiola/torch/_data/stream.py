@@ -232,7 +232,10 @@ class StreamPass:
     def micro_batch_count(self, step: int) -> int:
         return math.ceil(len(self.batch(step)) / self._batching.micro_batch_size)
 
-    def get(self, step: int, index: int, upcoming: object = None) -> Any:
+    def get(self, step: int, index: int, upcoming: object) -> Any:
+        return self.load(step, index)
+
+    def load(self, step: int, index: int) -> Any:
         # Collators often remove entries, but a micro-batch may be computed again.
         examples = [copy.copy(example) if isinstance(example, Mapping) else example
                     for example in self.micro_batch(step, index)]
