@@ -14,7 +14,7 @@ for _package in ("torch", "accelerate"):
     import_optional(_package, "hemiola.accelerate")
 check_version("accelerate")
 
-from ..torch._environment import hide_launcher  # noqa: E402
+from .._frameworks.environment import hide_launcher  # noqa: E402
 
 hide_launcher()
 

@@ -13,10 +13,9 @@ from .._base.arrays import whole_number
 from .._core import Error
 from .._frameworks import reject_unsupported
 from .._frameworks.collectives import NotShareable
+from .._frameworks.environment import join_with_launcher
 from .._frameworks.step_loop import check_no_embeddings, check_train_loader
 from .._runtime.epochs import Epochs
-from ..torch._environment import launcher_visible
-from ..torch._refusals import state_objects
 from ._output import SingleWriter
 from ._training import Training
 
@@ -173,12 +172,10 @@ class Accelerator(SingleWriter):
         models = [getattr(model, "_orig_mod", model) for model in self._models]
         model = models[0] if len(models) == 1 else torch.nn.ModuleList(models)
         check_no_embeddings(model)
-        options = dict(self._join_options)
         state = [*(prepared.scheduler for prepared in self._schedulers), self.scaler,
-                 *self._custom_objects, *state_objects(options.pop("state", ()))]
-        with launcher_visible():
-            self.run = hemiola_torch.join(
-                model, [prepared.optimizer for prepared in self._optimizers], state, **options)
+                 *self._custom_objects]
+        self.run = join_with_launcher(model, [prepared.optimizer for prepared in self._optimizers],
+                                      state, **self._join_options)
         seed = self.dataloader_config.data_seed
         training = Training(self.run, self._optimizers, self._training_data,
                             self.gradient_accumulation_steps,

@@ -16,7 +16,7 @@ for _package in ("torch", "accelerate", "transformers"):
 check_version("accelerate")
 check_version("transformers")
 
-from ..torch._environment import hide_launcher  # noqa: E402
+from .._frameworks.environment import hide_launcher  # noqa: E402
 
 hide_launcher()
 

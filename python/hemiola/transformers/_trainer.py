@@ -29,10 +29,9 @@ from .._frameworks import (
     save_each,
 )
 from .._frameworks.collectives import Collectives
+from .._frameworks.environment import join_with_launcher
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
-from ..torch._environment import launcher_visible
-from ..torch._refusals import state_objects
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
 from ._refusals import check_arguments, check_class, check_no_carried_state
@@ -155,9 +154,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
         state += [self.accelerator.scaler] if self.accelerator.scaler else []
         state += [self.ref_model] if getattr(self.args, "sync_ref_model", False) else []  # in TRL
-        state += state_objects(options.pop("state", ()))
-        with launcher_visible():
-            return hemiola_torch.join(self.model, self.optimizer.optimizer, state=state, **options)
+        return join_with_launcher(self.model, self.optimizer.optimizer, state, **options)
 
     def _run_epoch(self, *, epoch: int, **options: Any) -> None:
         self._position = max(self._position, (epoch, 0))

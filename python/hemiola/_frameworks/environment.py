@@ -5,10 +5,11 @@ TrainingArguments and PartialState already do so, so an adapter hides them when 
 """
 
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+from typing import Any
 
-from ._devices.choice import local_rank
+from ..torch import Run, join
+from ..torch._devices.choice import local_rank
+from ..torch._refusals import state_objects
 
 _NAMES = ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "PMI_SIZE",
           "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")
@@ -20,10 +21,11 @@ def hide_launcher() -> None:
     _hidden.update({name: os.environ.pop(name) for name in _NAMES if name in os.environ})
 
 
-@contextmanager
-def launcher_visible() -> Iterator[None]:
+def join_with_launcher(model: Any, optimizers: Any, adapter_state: list[Any], /, *,
+                       state: Any = (), **options: Any) -> Run:
+    """The keyword arguments are the user's `join_options`."""
     os.environ.update(_hidden)
     try:
-        yield
+        return join(model, optimizers, adapter_state + state_objects(state), **options)
     finally:
         hide_launcher()
