@@ -16,6 +16,7 @@ from .._frameworks.collectives import NotShareable
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.step_loop import check_no_embeddings, check_train_loader
 from .._runtime.epochs import Epochs
+from ..torch._refusals import NO_SHARDING
 from ._output import SingleWriter
 from ._training import Training
 
@@ -46,9 +47,7 @@ class Accelerator(SingleWriter):
 
     def __init__(self, *arguments: Any, scheme: str = "exact",
                  join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
-        reject_unsupported({name: (options.get(name), "every node needs the whole model and "
-                                   "optimizer to take over from any other")
-                            for name in _SHARDING_OPTIONS})
+        reject_unsupported({name: (options.get(name), NO_SHARDING) for name in _SHARDING_OPTIONS})
         super().__init__(*arguments, **options)
         reject_unsupported({
             "a process group": (self.distributed_type != accelerate.DistributedType.NO,

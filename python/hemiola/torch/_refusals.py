@@ -12,13 +12,13 @@ from .._core import Error
 from ._data.stream import is_stream
 from ._devices.choice import is_supported
 
-_SHARDED = "every node needs the whole model and optimizer to take over from any other"
+NO_SHARDING = "every node needs the whole model and optimizer to take over from any other"
 _REASONS = {
-    "FullyShardedDataParallel": f"{_SHARDED}; pass the model without FSDP",
-    "FSDPModule": f"{_SHARDED}; do not call fully_shard()",
-    "DTensor": f"{_SHARDED}; use ordinary tensors",
-    "DeepSpeedEngine": f"{_SHARDED}; pass the model without DeepSpeed",
-    "ZeroRedundancyOptimizer": f"{_SHARDED}; pass the optimizer that it wraps",
+    "FullyShardedDataParallel": f"{NO_SHARDING}; pass the model without FSDP",
+    "FSDPModule": f"{NO_SHARDING}; do not call fully_shard()",
+    "DTensor": f"{NO_SHARDING}; use ordinary tensors",
+    "DeepSpeedEngine": f"{NO_SHARDING}; pass the model without DeepSpeed",
+    "ZeroRedundancyOptimizer": f"{NO_SHARDING}; pass the optimizer that it wraps",
     "DistributedDataParallel": "Hemiola sums the gradients itself; pass its .module",
     "DataParallel": "a process trains on one device; pass its .module, and start the job with "
                     "`hemiola run -n gpu`",

@@ -9,15 +9,14 @@ import torch
 import transformers
 
 from .._frameworks import reject_unsupported
-
-_SHARDED = "every node needs the whole model and optimizer to take over from any other"
+from ..torch._refusals import NO_SHARDING
 
 
 def check_arguments(args: transformers.TrainingArguments) -> None:
     reject_unsupported({
-        "deepspeed": (args.deepspeed, _SHARDED),
-        "fsdp": (args.fsdp, _SHARDED),
-        "parallelism_config": (args.parallelism_config, _SHARDED),
+        "deepspeed": (args.deepspeed, NO_SHARDING),
+        "fsdp": (args.fsdp, NO_SHARDING),
+        "parallelism_config": (args.parallelism_config, NO_SHARDING),
         "a process group": (args.world_size > 1, "Hemiola sums the gradients itself; import "
                             "hemiola.transformers before you make the TrainingArguments"),
         "auto_find_batch_size": (args.auto_find_batch_size, "a micro-batch must be the same on "
