@@ -19,7 +19,7 @@ from .._core import Error, describe_work
 from ._data.samplers import describe_sampler, draw
 from ._data.stream import is_stream
 from ._prefetch import Prefetcher
-from ._refusals import check_at_least, check_dataset
+from ._refusals import check_at_least
 from ._seeds import derive_key, permutation, seed_generators
 
 Collate = Callable[[list[Any]], Any]
@@ -60,20 +60,19 @@ class LoaderOptions(NamedTuple):
     prefetch_steps: int
 
 
-def _source_of_order(dataset: Any, options: LoaderOptions) -> str | None:
+def _shuffles(dataset: Any, options: LoaderOptions) -> bool:
     given = [name for name, is_given in {
         "a stream": is_stream(dataset), "batch_sampler": options.batch_sampler is not None,
         "sampler": options.sampler is not None, "shuffle": options.shuffle}.items() if is_given]
     if len(given) > 1:
         raise Error(f"{given[0]} decides the order of the examples, so leave out {given[1]}")
-    return given[0] if given else "shuffle" if options.shuffle is None else None
+    return not given if options.shuffle is None else bool(options.shuffle)
 
 
 class Loader(abc.ABC):
     """Yields the steps of one pass over a data set whenever it is iterated. See Run.loader()."""
 
     def __init__(self, dataset: Any, options: LoaderOptions) -> None:
-        check_dataset(dataset)
         if options.batch_sampler is None:
             check_at_least(1, batch_size=options.batch_size)
         elif options.batch_size is not None or options.drop_last:
@@ -85,7 +84,7 @@ class Loader(abc.ABC):
         check_at_least(0, num_workers=options.num_workers, prefetch_steps=options.prefetch_steps)
         self.dataset = dataset
         self.micro_batch_size = int(micro_batch_size)
-        self.shuffle = _source_of_order(dataset, options) == "shuffle"
+        self.shuffle = _shuffles(dataset, options)
         self.sampler = options.sampler
         self.batch_sampler = options.batch_sampler
         self.drop_last = options.drop_last

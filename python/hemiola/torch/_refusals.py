@@ -9,7 +9,7 @@ from typing import Any
 import torch
 
 from .._core import Error
-from ._data.stream import is_stream
+from ._data.stream import has_indices, is_stream
 from ._devices.choice import is_supported
 
 NO_SHARDING = "every node needs the whole model and optimizer to take over from any other"
@@ -80,18 +80,21 @@ def check_objects(objects: Sequence[Any]) -> None:
                         "state_dict() and load_state_dict()")
 
 
-def check_dataset(dataset: Any, without_streams: str | None = None) -> None:
-    """`without_streams` names the user of the data set, if it needs indices."""
+def check_dataset(dataset: Any) -> None:
     if isinstance(dataset, torch.utils.data.DataLoader):
         raise Error("the data set is a DataLoader, but Hemiola makes the batches itself; pass the "
                     "DataLoader's arguments instead, including any sampler, batch_sampler and "
                     "collate_fn")
-    if is_stream(dataset) and not without_streams:
-        return
-    if is_stream(dataset) or not (hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__")):
+    if not (is_stream(dataset) or has_indices(dataset)):
         raise Error(f"the data set ({type(dataset).__name__}) needs __len__ and __getitem__, "
-                    + (f"because {without_streams} takes no stream" if without_streams
-                       else "or __iter__"))
+                    "or __iter__")
+
+
+def check_indexed_dataset(dataset: Any, feature: str) -> None:
+    check_dataset(dataset)
+    if is_stream(dataset):
+        raise Error(f"the data set ({type(dataset).__name__}) needs __len__ and __getitem__, "
+                    f"because {feature} takes no stream")
 
 
 def check_at_least(least: int, **arguments: Any) -> None:

@@ -11,7 +11,7 @@ import torch
 from .._core import Error
 from .._runtime import run as _run
 from ._loader import Collate, Loader, LoaderOptions, load_examples
-from ._refusals import check_dataset
+from ._refusals import check_indexed_dataset
 from ._safetensors import model_file_parts
 from ._seeds import SharedRandomState
 
@@ -81,7 +81,7 @@ class Run(_run.Run, abc.ABC):
         if has_arrays and not collate_fn:
             yield from super().shard(data, batch_size)
             return
-        check_dataset(data, without_streams="shard()")
+        check_indexed_dataset(data, "shard()")
         with closing(self.blocks(len(data), batch_size, evaluates=True)) as blocks:
             for block in blocks:
                 yield load_examples(data, range(block.start, block.stop), collate_fn)

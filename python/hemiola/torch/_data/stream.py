@@ -25,10 +25,13 @@ from .fingerprint import Fingerprint, fingerprints_match
 WINDOW_STEPS = 32
 
 
+def has_indices(dataset: Any) -> bool:
+    return (hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__")
+            and not isinstance(dataset, torch.utils.data.IterableDataset))
+
+
 def is_stream(dataset: Any) -> bool:
-    has_indices = hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__")
-    return (isinstance(dataset, torch.utils.data.IterableDataset)
-            or (isinstance(dataset, Iterable) and not has_indices))
+    return isinstance(dataset, Iterable) and not has_indices(dataset)
 
 
 class Batching(NamedTuple):

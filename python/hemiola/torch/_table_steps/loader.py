@@ -22,7 +22,7 @@ from .._devices.transfers import numbers
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step
-from .._refusals import check_dataset
+from .._refusals import check_indexed_dataset
 from .._replica import Replica
 from .._run import Run
 from .._seeds import derive_key, seed_generators
@@ -94,7 +94,7 @@ class TableLoader(Loader):
     """Yields this node's steps. On equally fast nodes, each takes about len(self) of them."""
 
     def __init__(self, training: Training, dataset: Any, options: LoaderOptions) -> None:
-        check_dataset(dataset, without_streams="a model with embeddings")
+        check_indexed_dataset(dataset, "a model with embeddings")
         if options.batch_sampler is not None or options.steps is not None:
             raise Error("a model with embeddings is trained in whole passes of equal batches; pass "
                         "a sampler instead of batch_sampler or steps")
