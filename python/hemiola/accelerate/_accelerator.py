@@ -179,6 +179,7 @@ class Accelerator(SingleWriter):
         training = Training(self.run, self._optimizers, self._training_data,
                             self.gradient_accumulation_steps,
                             self.run._seed if seed is None else seed)
+        training.main_process.before_closing = self._deliver
         self._trackers.join(training.collectives)
         self._training = training
         return training

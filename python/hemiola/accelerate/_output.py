@@ -36,7 +36,6 @@ class SingleWriter(accelerate.Accelerator):
             return True
         if is_main := self._training.main_process.is_this_one():
             self._trackers.take_over()
-            self._training.main_process.before_closing = self._deliver
         return is_main
 
     is_local_main_process = is_last_process = is_main_process
