@@ -230,6 +230,20 @@ def test_a_loop_that_would_go_wrong_is_refused(mistake):
                  }.get(mistake, optimizer.step)()
 
 
+@pytest.mark.parametrize("method", [None, "prepare", "register_for_checkpointing"])
+def test_a_scheduler_that_a_new_process_would_not_get_causes_a_warning(method, recwarn):
+    accelerator, model = Accelerator(), program.make_model(dropout=0)
+    optimizer = torch.optim.SGD(model.parameters())
+    scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer)
+    accelerator.prepare(model, optimizer, DataLoader(program.ROWS, 4))
+    if method:
+        getattr(accelerator, method)(scheduler)
+    list(accelerator.epochs(1))
+    accelerator.run.finish()
+    places = [warning.filename for warning in recwarn if "start anew" in str(warning.message)]
+    assert places == ([] if method else [__file__])
+
+
 @pytest.mark.parametrize("call, message", [
     (lambda: Accelerator(fsdp_plugin=object()), "whole model"),
     (lambda: Accelerator(gradient_accumulation_plugin=GradientAccumulationPlugin(
