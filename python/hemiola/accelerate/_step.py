@@ -97,7 +97,8 @@ class StepIterations:
             if self._awaits_backward:
                 raise Error("an iteration over the first prepared DataLoader has ended without "
                             "accelerator.backward(); prepare the training data first, skip no "
-                            "batch, and evaluate on it only inside torch.no_grad()")
+                            "batch, and to evaluate on it, put torch.no_grad() around the whole "
+                            "loop")
 
     def _groups(self) -> list[dict[str, Any]]:
         return [group for optimizer in self._optimizers for group in optimizer.param_groups]

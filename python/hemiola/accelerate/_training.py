@@ -105,7 +105,8 @@ class Training:
             return
         if self.is_in_micro_batch:
             raise Error("the loop over the training data was left in the middle of a step; leave "
-                        "it only after backward(), when accelerator.steps_done has changed")
+                        "it only after backward(), when accelerator.steps_done has changed, and "
+                        "not by a count of iterations, which differs between the nodes")
         self._pass_number = self.iterations = None
         with closing(self._loop):
             self.main_process.end_pass()
