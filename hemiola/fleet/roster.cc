@@ -278,7 +278,7 @@ std::vector<const Roster::Machine*> Roster::usable_machines() const {
 bool Roster::is_settled() const {
   return std::ranges::all_of(machines_, [&](const auto& entry) {
     const Machine& machine = entry.second;
-    if (machine.peer.channel == 0) return has_waited_;
+    if (machine.peer.channel == 0) return has_waited_ || !runs_member(entry.first);
     if (can_take_over() || !is_heard(machine)) return true;
     return machine.is_admitted && !machine.status.is_uploading &&
            now_ - machine.last_heard < kOutage;

@@ -49,7 +49,7 @@ class Roster {
 
   // ---- Attempts
 
-  // No machine is awaited after a restart, is being tested, or uploads for the next attempt.
+  // No member is awaited after a restart, and no machine is tested or uploads for the next attempt.
   bool is_settled() const;
   uint32_t slots() const;
   // Whether a process of the saved attempt has been found, which is then taken over.
