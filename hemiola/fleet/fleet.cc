@@ -54,12 +54,11 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       events_file_(::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)),
       output_(STDOUT_FILENO),
       errors_(STDERR_FILENO),
-      events_(events_file_.get()),
-      needs_all_hosts_(roster_.processes().empty()) {
+      events_(events_file_.get()) {
   raise_limit_of_open_files();
   files_.save(roster_.to_save());
   if (!options.listen.empty()) print_how_to_join();
-  if (!roster_.processes().empty()) notice("waiting for the machines of the previous launcher");
+  if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
 }
 
 void Fleet::print_how_to_join() const {
@@ -84,7 +83,9 @@ void Fleet::notice(const std::string& text) {
 
 bool Fleet::is_ready() {
   if (hosts_.is_connecting()) return false;
-  if (const auto names = hosts_.unreachable(); needs_all_hosts_ && !names.empty()) {
+  // At the start, an unreachable host is likely a mistake.
+  if (const auto names = hosts_.unreachable();
+      !has_begun_ && !awaits_takeover() && !names.empty()) {
     throw Error(fmt::format("cannot start the nodes on {}; the messages above say why",
                             fmt::join(names, ", ")),
                 ErrorCode::unavailable);
@@ -103,7 +104,7 @@ bool Fleet::is_ready() {
 }
 
 uint32_t Fleet::begin(const Flags& flags) {
-  needs_all_hosts_ = false;
+  has_begun_ = true;
   lacks_machines_since_.reset();
   if (roster_.can_take_over()) {
     notice("taking over the nodes of the previous launcher");
@@ -153,6 +154,11 @@ void Fleet::end(JobPolicy::Result& result) {
 }
 
 void Fleet::close(int exit_code) {
+  if (awaits_takeover()) {  // a dismissal would kill them before they have saved
+    return notice(
+        "the nodes of the previous launcher were not stopped; continue with --resume, or they save "
+        "and stop after cluster.patience_s");
+  }
   const char* how = exit_code == kDoneStatus           ? "finished"
                     : exit_code == kStoppedEarlyStatus ? "been stopped"
                                                        : "failed";

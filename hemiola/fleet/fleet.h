@@ -54,6 +54,7 @@ class Fleet final : public Machines {
     std::deque<OutgoingFiles> outgoing;
   };
 
+  bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }
   void print_how_to_join() const;
   std::string copy_of_input(size_t index) const;
   void send_orders();
@@ -88,7 +89,7 @@ class Fleet final : public Machines {
   std::string last_notice_;
   Instant next_refusal_notice_;
 
-  bool needs_all_hosts_;  // at the start, an unreachable one is likely a mistake
+  bool has_begun_ = false;  // an attempt
   std::optional<Instant> lacks_machines_since_;
   bool owes_first_files_ = false;  // node 0's machine still lacks the checkpoint or the inputs
   std::optional<Instant> disk_fails_since_;
