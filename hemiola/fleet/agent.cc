@@ -236,6 +236,8 @@ class Agent {
     if (orders.kill) child.process->kill();
   }
 
+  std::string copy_of_resumed() const { return workspace_->path() + "/" + kResumedCheckpoint; }
+
   // The launcher's paths mean nothing here.
   void start(Child& child, const Orders::Process& orders) try {
     StartupMessage startup = decode_startup_message(Bytes::copy_of(orders.startup));
@@ -245,7 +247,7 @@ class Agent {
     if (!place.store_socket.empty()) place.store_socket = folder_.path() + "/store";
     Flags& flags = startup.flags;
     if (flags.resume && !workspace_->is_shared()) {
-      flags.resume.path = workspace_->path() + "/" + kResumedCheckpoint;
+      resumed_from_ = std::exchange(flags.resume.path, copy_of_resumed());
     } else if (flags.resume &&
                hash_of_manifest_in(flags.resume.path) != flags.resume.manifest_hash) {
       flags.resume.path = std::filesystem::path(welcome_.working_directory) / flags.resume.path;
@@ -290,7 +292,8 @@ class Agent {
   }
 
   void pass_on_output() {
-    Printed printed = output_.take(workspace_->path(), welcome_.run_folder);
+    Printed printed = output_.take(
+        {{copy_of_resumed(), resumed_from_}, {workspace_->path(), welcome_.run_folder}});
     own_output_.write(printed.output);
     own_errors_.write(printed.errors);
     if (printed.fields() != Printed().fields()) unsent_.push_back(std::move(printed));
@@ -333,6 +336,7 @@ class Agent {
 
   Gateway gateway_;
   std::optional<Workspace> workspace_;  // from the first Welcome on
+  std::string resumed_from_;            // the launcher's path of copy_of_resumed()
   IncomingFiles incoming_{
       [this](const Offer& offer) { return workspace_.value().place_for(offer); }};
   std::optional<net::MembershipServer> store_;

@@ -57,15 +57,15 @@ void NodeOutput::watch(std::vector<pollfd>& fds) const {
     fds.push_back({fifo->reader.get(), POLLIN, 0});
 }
 
-Printed NodeOutput::take(const std::string& own_folder, const std::string& launchers_folder) {
+Printed NodeOutput::take(const std::vector<Alias>& aliases) {
   partial_event_ += events_.read();
   Printed printed{output_.read(), errors_.read(),
                   partial_event_.substr(0, partial_event_.rfind('\n') + 1)};
   partial_event_.erase(0, printed.events.size());
   for (std::string* text : {&printed.output, &printed.errors, &printed.events}) {
-    for (size_t at = 0; (at = text->find(own_folder, at)) != text->npos;
-         at += launchers_folder.size()) {
-      text->replace(at, own_folder.size(), launchers_folder);
+    for (const auto& [own, launchers] : aliases) {
+      for (size_t at = 0; (at = text->find(own, at)) != text->npos; at += launchers.size())
+        text->replace(at, own.size(), launchers);
     }
   }
   return printed;

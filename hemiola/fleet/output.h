@@ -34,8 +34,10 @@ class NodeOutput {
   const std::string& events_file() const { return events_.path; }
 
   void watch(std::vector<pollfd>& fds) const;
-  // What has been written since the last call, with the launcher's folder in place of `own_folder`.
-  Printed take(const std::string& own_folder, const std::string& launchers_folder);
+  // A path on this machine, and the launcher's for the same files.
+  using Alias = std::pair<std::string, std::string>;
+  // What has been written since the last call, with the launcher's paths.
+  Printed take(const std::vector<Alias>& aliases);
 
  private:
   struct Fifo {
