@@ -310,7 +310,12 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes) 
   leaders_ = {leader_};
   awaits_leaders_end_ = false;
   has_results_ = true;  // until it reports a process
-  common_.place.rendezvous = address_of_nodes(status_of(leader_).name, leader_);
+  const std::string& name = status_of(leader_).name;
+  common_.place.rendezvous = address_of_nodes(name, leader_);
+  // Hemiola does not connect there, but readers of torchrun's variables expect all of them. The
+  // port is below the ephemeral ones.
+  common_.environment["MASTER_ADDR"] = name.substr(name.rfind('@') + 1);
+  common_.environment["MASTER_PORT"] = std::to_string(20000 + attempt % 10000);
 }
 
 uint32_t Roster::nodes_on(MachineId machine) const {
