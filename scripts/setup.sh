@@ -7,7 +7,7 @@
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
 #   scripts/setup.sh --dev    as --tests, and for `make tidy`, `make fuzz` and `make bench`: clang,
-#                             LIBLINEAR, and Slurm and Open MPI for the tests of launchers
+#                             LIBLINEAR, and Slurm, Open MPI and OpenSSH for the tests of launchers
 set -eu
 
 packages="g++ ccache cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
@@ -18,7 +18,7 @@ tests="git libgtest-dev dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
 browser="chromium chromium-driver fonts-inter"
 dev="make clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
-  slurm-wlm openmpi-bin webp"
+  slurm-wlm openmpi-bin openssh-client openssh-server webp"
 case "${1:-}" in
   "") ;;
   --python) packages="$packages $python" ;;

@@ -1,5 +1,6 @@
 """Fixtures and helpers for the tests that run the built program."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -137,6 +138,22 @@ class Hemiola:
     def failure_codes(self, file=EVENTS_FILE):
         return {event["code"] for event in self.events("run_failed", file)}
 
+    def agents(self):
+        """The process ids of the agents that launchers have started in this folder."""
+        found = []
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                pid = int(process.name)
+                if (os.getsid(pid) == pid and self.folder.samefile(process / "cwd")
+                        and b"\0join\0-\0" in (process / "cmdline").read_bytes()):
+                    found.append(pid)
+        return found
+
+    def nodes_on(self, host):
+        """The processes of the nodes on a host, if the stand-in for ssh sets TEST_HOST."""
+        return [node for agent in self.agents() for node in children(agent)
+                if f"TEST_HOST={host}\0" in pathlib.Path(f"/proc/{agent}/environ").read_text()]
+
     def refused(self, *args, status=1, env=None, timeout=60):
         """Checks that the program exits with `status` and a one-line error, and returns it."""
         done = self.run(*args, env=env, timeout=timeout)
@@ -151,7 +168,11 @@ def hemiola(request, tmp_path):
     program = pathlib.Path(request.config.getoption("--program")).resolve()
     if not program.exists():
         pytest.fail(f"{program} is not built; run scripts/build.sh hemiola")
-    return Hemiola(str(program), tmp_path)
+    hemiola = Hemiola(str(program), tmp_path)
+    yield hemiola
+    for agent in hemiola.agents():  # they outlive a killed launcher
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(agent, signal.SIGKILL)
 
 
 def children(pid):

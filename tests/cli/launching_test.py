@@ -11,7 +11,7 @@ import sys
 import pytest
 import yaml
 
-from conftest import EVENTS, ROOT, STALL_1MS, alive, free_port, kill_and_wait, wait_until
+from conftest import EVENTS, ROOT, STALL_1MS, alive, children, free_port, kill_and_wait, wait_until
 from etcd_test import Etcd
 
 LAUNCH = ROOT / "examples/launch"
@@ -165,14 +165,6 @@ def test_a_slurm_run_survives_a_lost_task_and_shuts_down_gracefully(hemiola, slu
     assert (hemiola.run_folder() / "model").exists()
 
 
-def children_of(pid):
-    try:
-        tasks = pathlib.Path(f"/proc/{pid}/task")
-        return [int(c) for t in tasks.iterdir() for c in (t / "children").read_text().split()]
-    except OSError:
-        return []
-
-
 def slurm_tasks(pid, name):
     """Searches all processes, because Slurm's step daemons detach from the slurmd `pid`."""
     found = []
@@ -186,13 +178,13 @@ def slurm_tasks(pid, name):
     return found
 
 
-def rank_of(pid):
-    """The rank that Slurm gave the process, or None if it is not a Slurm task."""
+def rank_of(pid, variable=b"SLURM_PROCID"):
+    """The rank that a launcher gave the process, or None."""
     try:
         entries = pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
     except OSError:
         return None
-    found = [e for e in entries if e.startswith(b"SLURM_PROCID=")]
+    found = [e for e in entries if e.startswith(variable + b"=")]
     return int(found[0].split(b"=")[1]) if found else None
 
 
@@ -251,6 +243,25 @@ def test_a_node_leaves_on_sigterm_under_an_external_launcher(hemiola):
             kill_and_wait(node)
 
 
+# ---- hemiola join ADDRESS
+
+def test_machines_join_with_an_address_and_the_token_that_the_launcher_has_made(hemiola):
+    address, token = f"127.0.0.1:{free_port()}", hemiola.folder / "out/.fleet/token"
+    started = [hemiola.start("train", hemiola.job, *SMALL, f"--listen={address}", "--nodes=1",
+                             "--min-nodes=3", "--out=out")]
+    try:
+        assert "out/.fleet/token" in next(line for line in started[0].stderr if "token" in line)
+        assert "token" in hemiola.refused("join", address, env={"HEMIOLA_TOKEN": "wrong" * 4})
+        started += [hemiola.start("join", address, f"--token-file={token}"),
+                    hemiola.start("join", address, env={"HEMIOLA_TOKEN": token.read_text()})]
+        stderr = [process.communicate(timeout=120)[1] for process in started]
+        assert [process.returncode for process in started] == [0, 0, 0], stderr
+        check_complete_run(hemiola.summary("out"), nodes=3)
+    finally:
+        for process in started:
+            kill_and_wait(process)
+
+
 # ---- ssh
 
 FAKE_SSH = """#!/bin/sh
@@ -284,11 +295,9 @@ def test_a_run_over_ssh_restarts_a_lost_node_and_shuts_down_gracefully(hemiola, 
                                 "NOTES": str(hemiola.folder / "notes")})
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
-        ssh_pids = children_of(run.pid)
-        assert len(ssh_pids) == 3
-        remote_pids = children_of(ssh_pids[2])
-        os.kill(ssh_pids[2], signal.SIGKILL)  # to the remote side, the connection has broken
-        wait_until(lambda: not any(alive(pid) for pid in remote_pids))
+        agent, = hemiola.agents()
+        os.kill(next(pid for pid in children(agent) if rank_of(pid, b"LOCAL_RANK") == 2),
+                signal.SIGKILL)
         hemiola.wait_for_nodes(run, nodes=3, nodes_lost=1)
         run.send_signal(signal.SIGINT)
         stderr = run.communicate(timeout=60)[1]
@@ -302,18 +311,18 @@ def test_a_run_over_ssh_restarts_a_lost_node_and_shuts_down_gracefully(hemiola, 
         kill_and_wait(run)
 
 
-def test_over_ssh_the_nodes_end_when_the_launcher_is_killed(hemiola):
+def test_over_ssh_the_nodes_save_and_end_when_the_launcher_stays_away(hemiola):
     ssh = pathlib.Path(hemiola.write("ssh", FAKE_SSH.replace("exec sh", "sh")))
     ssh.chmod(0o755)
     run = hemiola.start("train", hemiola.job, *LONG, "--hosts=localhost", "--nodes=2", "--quiet",
-                        "--ssh", str(ssh), env={"NOTES": str(hemiola.folder / "notes")})
+                        "cluster.patience_s=1", "--ssh", str(ssh), env={"NOTES": os.devnull})
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
-        descendant_pids = children_of(run.pid)
-        for pid in descendant_pids:
-            descendant_pids += children_of(pid)
+        agent, = hemiola.agents()
+        processes = [agent, *children(agent)]
         run.kill()
-        wait_until(lambda: not any(map(alive, descendant_pids)))
+        wait_until(lambda: not any(map(alive, processes)))
+        assert list(hemiola.run_folder().glob("checkpoints/*/manifest.json"))
     finally:
         kill_and_wait(run)
 
@@ -330,7 +339,7 @@ def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     false = shutil.which("false")
     stderr = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
                          false).stderr
-    assert "hemiola: node 0 on localhost ended with status 1" in stderr, stderr
+    assert "hemiola: cannot start the nodes on localhost" in stderr, stderr
     assert "is not a valid value for --hosts" in hemiola.refused(
         "train", hemiola.job, "--hosts=a,-oX=y")
 

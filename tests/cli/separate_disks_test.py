@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 import pytest
-from conftest import EVENTS, children, kill_and_wait, wait_until
+from conftest import EVENTS, kill_and_wait, wait_until
 
 JOB = """
 [data]
@@ -24,7 +24,7 @@ SSH = """#!/bin/sh
 while [ "${1#-}" != "$1" ]; do shift; done
 host=$1
 shift
-echo $$ > "ssh-$host"
+export TEST_HOST=$host
 rm "fails-once-$host" 2>/dev/null && exit 255
 exec unshare -m sh -c "mount --bind disk-$host runs && $*"
 """
@@ -64,9 +64,7 @@ class Hosts:
 
     def send(self, signal_number, *hosts):
         """Sends a signal to the nodes on these hosts."""
-        nodes = [children(int((self.hemiola.folder / f"ssh-{host}").read_text()))[0]
-                 for host in hosts]
-        for node in nodes:
+        for node in [self.hemiola.nodes_on(host)[0] for host in hosts]:
             os.kill(node, signal_number)
 
     def kill(self, *hosts):
@@ -77,9 +75,14 @@ class Hosts:
         self.run.send_signal(signal.SIGINT)
         assert self.run.wait(timeout=60) == 130, (self.hemiola.folder / "errors").read_text()
 
-    def wait_for_note_of(self, host):
-        note = self.hemiola.folder / "runs/job/1/checkpoint-host"
-        wait_until(lambda: note.exists() and host in note.read_text(), while_running=[self.run])
+    def wait_for_checkpoint(self):
+        """Waits until the launcher has a checkpoint that was written after this call."""
+        known = len(self.hemiola.events("checkpoint_saved"))
+        wait_until(lambda: self.hemiola.events("checkpoint_saved")[known:], 60, [self.run])
+        name = os.path.basename(self.hemiola.events("checkpoint_saved")[known]["folder"])
+        wait_until(lambda: any(path.parent.name >= name for path in self.hemiola.folder.glob(
+            "runs/job/1/checkpoints/*/manifest.json")), while_running=[self.run])
+        return name
 
 
 @pytest.fixture(name="hosts")
@@ -92,44 +95,35 @@ def two_hosts(hemiola):
         kill_and_wait(hosts.run)
 
 
-def test_a_supervisor_that_does_not_see_the_results_says_where_they_are(hemiola, hosts):
-    assert FIRST in hemiola.succeed("train", "job.toml", *ON_HOSTS, "train.epochs=2").stderr
-    assert FIRST in hemiola.succeed("runs").stdout
-    for resume in "--resume", "--resume=auto":
-        assert FIRST in hemiola.refused("train", "job.toml", *ON_HOSTS, resume)
-    assert FIRST in hemiola.refused("predict", "job", "--user=0")
-
-    # A copy of the results makes the note irrelevant.
-    subprocess.run(["cp", "-a", f"disk-{FIRST}/job/1", "runs/job"], cwd=hemiola.folder, check=True)
+def test_the_results_arrive_at_the_launcher_and_can_be_resumed(hemiola, hosts):
+    hemiola.succeed("train", "job.toml", *ON_HOSTS, "train.epochs=2")
     hemiola.succeed("predict", "job", "--user=0")
-    hemiola.succeed("train", "job.toml", "--resume", "train.epochs=3")
-    assert not (hemiola.folder / "runs/job/1/checkpoint-host").exists()
+    hemiola.succeed("train", "job.toml", *ON_HOSTS, "--resume", "train.epochs=3", EVENTS)
+    assert [event["epoch"] for event in hemiola.events("epoch_finished")] == [3]
+    assert hemiola.epochs_done() == len(hemiola.summary()["epochs"]) == 3
 
 
-def test_a_job_that_loses_all_nodes_restarts_on_the_host_of_its_newest_checkpoint(hemiola, hosts):
+def test_a_job_that_loses_all_nodes_restarts_from_the_checkpoint_of_its_last_leader(hemiola, hosts):
     hosts.start("checkpoint.every=5 epochs", "checkpoint.keep=1000", "--stall-chance=1",
                 "--stall=1ms")
     hosts.kill(FIRST)
     hemiola.wait_for_nodes(hosts.run, nodes=2, nodes_lost=1)
-    hosts.wait_for_note_of(SECOND)
+    newest = hosts.wait_for_checkpoint()
     hosts.kill(FIRST, SECOND)
     wait_until(lambda: len(hemiola.events("run_started")) == 2, while_running=[hosts.run])
     hosts.stop()
     resumed_from = hemiola.events("run_started")[1]["resumed_from"]
     assert resumed_from.startswith("runs/job/1/checkpoints/")
-    assert (hemiola.folder / resumed_from.replace("runs", f"disk-{SECOND}")).exists()
+    assert os.path.basename(resumed_from) >= newest
 
 
-def test_a_job_does_not_restart_from_damaged_checkpoints_on_a_host(hemiola, hosts):
-    hosts.start("checkpoint.every=5 epochs", "--stall-chance=1", "--stall=1ms")
-    hosts.wait_for_note_of(FIRST)
-    hosts.send(signal.SIGSTOP, FIRST, SECOND)
-    for shard in hemiola.folder.glob(f"disk-{FIRST}/job/1/checkpoints/*/*.safetensors"):
-        shard.write_bytes(shard.read_bytes()[:-4] + b"1234")
-    hosts.send(signal.SIGKILL, FIRST, SECOND)
-    wait_until(lambda: len(hemiola.events("run_started")) == 2, while_running=[hosts.run])
-    hosts.stop()
-    assert hemiola.events("run_started")[1]["resumed_from"] == ""
+def test_a_damaged_checkpoint_is_not_sent_to_the_hosts(hemiola, hosts):
+    hemiola.succeed("train", "job.toml", "train.epochs=2")
+    hemiola.succeed("train", "job.toml", *ON_HOSTS, "--resume", "train.epochs=3")
+    shard = max(hemiola.folder.glob("runs/job/1/checkpoints/*/*.safetensors"))
+    shard.write_bytes(shard.read_bytes()[:-4] + b"1234")
+    hemiola.succeed("train", "job.toml", *ON_HOSTS, "--resume", "train.epochs=4", EVENTS)
+    assert [event["epoch"] for event in hemiola.events("epoch_finished")] == [3, 4]
 
 
 def recommended_to_user_0(hemiola, model):
@@ -137,8 +131,7 @@ def recommended_to_user_0(hemiola, model):
     return {int(answer["name"].removeprefix("item ")) for answer in json.loads(answers)["answers"]}
 
 
-def test_a_node_0_that_is_started_twice_still_reads_the_earlier_ratings(hemiola, hosts):
-    hosts.share_disk_of(FIRST)
+def test_a_host_that_fails_at_first_still_gets_the_earlier_ratings(hemiola, hosts):
     hemiola.succeed("train", "job.toml", "train.epochs=2")
     hosts.write_ratings(first_item=20)
     hemiola.write(f"fails-once-{FIRST}", "")
@@ -154,6 +147,8 @@ def test_a_replacement_node_inherits_what_a_resumed_job_knows_of_the_earlier_dat
 
     hosts.share_disk_of(FIRST)
     hemiola.succeed("train", "job.toml", "train.epochs=2")
+    model = hemiola.folder / "runs/job/1/model"
+    earlier_mean = mean_in(model)
     hosts.write_ratings(later_users, first_item=20, lowest_rating=4)
     hosts.start("--resume")
     hosts.kill(SECOND)
@@ -162,7 +157,5 @@ def test_a_replacement_node_inherits_what_a_resumed_job_knows_of_the_earlier_dat
     hemiola.wait_for_nodes(hosts.run, nodes=2, nodes_lost=2)
     hosts.stop()
 
-    model = hemiola.folder / f"disk-{SECOND}/job/1/model"
-    assert mean_in(model) == mean_in(hemiola.folder / "runs/job/1/model")
+    assert mean_in(model) == earlier_mean
     assert recommended_to_user_0(hemiola, model) == set(range(40, 50))
-    assert SECOND in hemiola.refused("predict", "job", "--user=0"), "this model is outdated"

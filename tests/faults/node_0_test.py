@@ -6,9 +6,8 @@ import pathlib
 import signal
 
 import pytest
-from conftest import (EVENTS, STALL_1MS, alive, children, free_port, kill_and_wait, nodes_of,
-                      wait_until)
-from namespaces import host_options, processes_on, three_machines
+from conftest import EVENTS, STALL_1MS, alive, free_port, kill_and_wait, nodes_of, wait_until
+from namespaces import HOSTS, host_options, three_machines
 
 EXAMPLES = 20_000
 # This job fails if an update is lost or counted twice.
@@ -63,7 +62,7 @@ def launcher_of_three_machines(hemiola):
 
 def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_hosts):
     launcher = launch_on_hosts("--max-nodes=4", EVENTS)
-    os.kill(processes_on(0, hemiola.folder)[0], signal.SIGKILL)
+    os.kill(hemiola.nodes_on(HOSTS[0])[0], signal.SIGKILL)
     hemiola.wait_for_nodes(launcher, nodes=3, nodes_lost=1, nodes_joined=1)
     assert hemiola.run("join", hemiola.job).returncode == 0
     hemiola.wait_for_nodes(launcher, nodes=4, nodes_joined=2)
@@ -71,7 +70,7 @@ def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_h
     launcher.send_signal(signal.SIGINT)
     output, stderr = launcher.communicate(timeout=60)
     assert launcher.returncode == 130, stderr
-    assert output.count("a line from the login script\n") == 5 and "result:" in output
+    assert "result:" in output
     summary = hemiola.summary()
     assert (summary["survived"]["nodes_lost"], summary["survived"]["nodes_joined"]) == (1, 2)
     check_every_epoch_is_complete(summary)
@@ -88,25 +87,24 @@ def test_on_hosts_a_replacement_that_comes_too_late_is_not_awaited(hemiola):
                                  "-c", script)
         try:
             wait_for_epochs(hemiola, 1, [launcher])
-            os.kill(children(processes_on(0, hemiola.folder)[0])[0], signal.SIGKILL)
-            wait_until(lambda: len(processes_on(0, hemiola.folder)) == 2, while_running=[launcher])
+            first, = hemiola.nodes_on(HOSTS[0])
+            os.kill(first, signal.SIGKILL)
+            wait_until(lambda: set(hemiola.nodes_on(HOSTS[0])) - {first}, while_running=[launcher])
             wait_for_epochs(hemiola, 2, [launcher])
-            os.kill(processes_on(1, hemiola.folder)[0], signal.SIGINT)  # this ends the job
+            os.kill(hemiola.nodes_on(HOSTS[1])[0], signal.SIGINT)  # this ends the job
             finish([launcher], status=130)
         finally:
             kill_and_wait(launcher)
 
 
-def test_nodes_give_up_if_the_launcher_is_frozen_when_a_node_fails(hemiola, launch_on_hosts):
-    launcher = launch_on_hosts("cluster.patience_s=1")
-    wrappers = [processes_on(n, hemiola.folder)[0] for n in range(3)]
+def test_nodes_save_and_end_if_the_launcher_is_frozen_when_a_node_fails(hemiola, launch_on_hosts):
+    launcher = launch_on_hosts("cluster.patience_s=1", EVENTS)
     launcher.send_signal(signal.SIGSTOP)
     wait_for_epochs(hemiola, 2, [launcher])
-    os.kill(children(wrappers[2])[0], signal.SIGKILL)
-    wait_until(lambda: not any(map(alive, wrappers)))
+    os.kill(hemiola.nodes_on(HOSTS[2])[0], signal.SIGKILL)
+    wait_until(lambda: not hemiola.agents())
     launcher.send_signal(signal.SIGCONT)
-    stderr = launcher.communicate(timeout=60)[1]
-    assert launcher.returncode == 75, stderr
+    hemiola.wait_for_event(launcher, "run_started", lambda event: event["resumed_from"])
 
 
 @pytest.fixture(name="start_rank")

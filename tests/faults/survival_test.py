@@ -178,7 +178,7 @@ def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
         wait_until(lambda: len(nodes_of(run.pid)) == 3)
         wait_until(lambda: hemiola.epochs_done() >= 10)
         stdout = run_on_job(hemiola, "join", "--nodes", "3")
-        assert [f"node {n} (process" in stdout for n in (1, 4, 5)] == [True] * 3, stdout
+        assert [f"started node {n}\n" in stdout for n in (1, 4, 5)] == [True] * 3, stdout
         wait_until(lambda: hemiola.epochs_done() >= 20)
         assert len(nodes_of(run.pid)) == 6
         refused = hemiola.run("join", "job.toml")

@@ -458,7 +458,7 @@ def test_hosts_are_reached_over_ssh_and_a_killed_node_is_replaced(here):
     assert run(here, "hemiola run --hosts localhost,127.0.0.1 -n 3 --ssh ./ssh "
                "./probe kill 1") == "right\n"
     hosts = sorted((here.folder / "hosts").read_text().split())
-    assert hosts == ["127.0.0.1", "127.0.0.1", "localhost", "localhost"]
+    assert hosts == ["127.0.0.1", "localhost"]
 
 
 @pytest.mark.parametrize("rank, size", [

@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 from collections.abc import Iterator
 
@@ -12,12 +13,11 @@ import pytest
 ADDRESS = "10.78.0.{}"  # machine n has the address ADDRESS.format(n + 1)
 HOSTS = [ADDRESS.format(n + 1) for n in range(3)]
 
-# A replacement for ssh that runs a command in the namespace of host N. It appends the command's
-# process ID to the file pids-N.
+# A replacement for ssh that runs a command in the namespace of host N.
 SSH = """#!/bin/sh
 n=$((${{1##*.}} - 1))
 echo "a line from the login script"
-echo $$ >> "{folder}/pids-$n"
+export TEST_HOST=$1
 exec ip netns exec {name}-$n sh -c "$2"
 """
 
@@ -47,18 +47,16 @@ def three_machines(name: str) -> Iterator[None]:
         yield
     finally:
         for namespace in (switch, *namespaces):
+            pids = subprocess.run(["ip", "netns", "pids", namespace], capture_output=True).stdout
+            for pid in pids.split():  # agents outlive a killed launcher
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(int(pid), signal.SIGKILL)
             ip("netns", "delete", namespace, check=False)
 
 
 def host_options(name: str, folder: pathlib.Path) -> list[str]:
     """Makes the launcher start its nodes on those machines, which have no route back to it."""
     ssh = folder / "ssh"
-    ssh.write_text(SSH.format(name=name, folder=folder))
+    ssh.write_text(SSH.format(name=name))
     ssh.chmod(0o755)
     return ["--hosts", ",".join(HOSTS), "--ssh", str(ssh)]
-
-
-def processes_on(machine: int, folder: pathlib.Path) -> list[int]:
-    """The processes that the launcher has started on a machine, the oldest first."""
-    pids = folder / f"pids-{machine}"
-    return [int(pid) for pid in pids.read_text().split()] if pids.exists() else []

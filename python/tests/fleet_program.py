@@ -1,0 +1,97 @@
+"""The job of fleets.py: `fleet_program.py MODE NOTES [EPOCHS]`. It trains until told to finish.
+
+Only the test's notes are in the folder NOTES, which all machines see.
+"""
+
+import socket
+import sys
+import time
+from pathlib import Path
+
+import hemiola
+import numpy as np
+
+STEPS, MICRO_BATCHES = 2, 6
+IDS = np.random.default_rng(0).integers(50, size=120)
+PLAINTEXT = b"what only nodes may read"
+
+
+def note(name, value):
+    with open(Path(sys.argv[2], name), "a") as file:
+        print(value, file=file)
+
+
+def work():
+    time.sleep(0 if sys.argv[3:] else 0.03)
+
+
+def hold_if_asked():
+    while Path(sys.argv[2], "hold").exists():
+        note("held", socket.gethostname())
+        work()
+
+
+def epochs(run):
+    trained = run.state("trained", {"epochs": 0})
+    for epoch in run.epochs():
+        yield epoch
+        trained["epochs"] = epoch + 1
+        run.sum(np.frombuffer(PLAINTEXT * 100) * (run.id == 0))
+        note(f"epochs-{socket.gethostname()}", epoch + 1)
+        if run.sum(int(sys.argv[3:] == [str(epoch + 1)] or Path(sys.argv[2], "finish").exists())):
+            break
+    note("trained", trained["epochs"])
+
+
+def exact_steps():
+    run = hemiola.join()
+    weights = np.arange(1000, dtype=np.float32)
+    exact = run._exact_steps([("weights", weights.size, True)], save=lambda: [weights],
+                             load=lambda view: np.copyto(weights, np.frombuffer(view, np.float32)))
+    model = run.state("model", {"weights": weights.copy()})
+    for _ in epochs(run):
+        for step in exact.steps(STEPS):
+            for index in exact.micro_batches(MICRO_BATCHES):
+                if step == 0:
+                    hold_if_asked()
+                work()
+                exact.contribute([weights % (index + 2) + 1], 1)  # it never forgets a wrong step
+            weights += exact.result(0)
+    model["weights"] = weights
+    run.save("model.safetensors")
+
+
+def tables():
+    run = hemiola.join()
+    counts = run.table("counts", rows=50, dim=1, exact=True)
+    for _ in epochs(run):
+        for block in run.blocks(len(IDS), size=10):
+            counts.push(IDS[block], np.ones((10, 1), np.float32))
+            run.step()
+            work()
+
+
+def pytorch():
+    import hemiola.torch
+    import torch
+    from torch import nn
+
+    torch.manual_seed(0)
+    data = torch.utils.data.TensorDataset(torch.randn(STEPS * MICRO_BATCHES * 4, 3))
+    model = nn.Sequential(nn.Linear(3, 64), nn.BatchNorm1d(64), nn.Dropout(), nn.Linear(64, 3))
+    optimizer = torch.optim.AdamW(model.parameters())
+    run = hemiola.torch.join(model, optimizer)
+    loader = run.loader(data, batch_size=MICRO_BATCHES * 4, micro_batch_size=4)
+    for _ in epochs(run):
+        for step in loader:
+            for (x,) in step:
+                nn.functional.mse_loss(model(x), x).backward()
+                work()
+            optimizer.step()
+            optimizer.zero_grad()
+    run.save("model.safetensors")
+
+
+if __name__ == "__main__":
+    note("starts", socket.gethostname())
+    {mode.__name__: mode for mode in (exact_steps, tables, pytorch)}[sys.argv[1]]()

@@ -1,0 +1,306 @@
+"""Jobs on machines with separate disks, real NAT rules and a real sshd."""
+
+import contextlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from conftest import wait_until
+from fleet_program import PLAINTEXT
+from fleets import PORT, Fleet, exit_codes, notes
+from network import Network, needs
+
+STOPPED, RETRY = 130, 75
+IMPATIENT = "cluster.silence_limit_s=8"
+
+
+@pytest.fixture
+def network():
+    with contextlib.closing(Network()) as network:
+        yield network
+    for log in sorted(Path().glob("*.log")):
+        print(f"---- {log}\n{log.read_text()}")
+
+
+@pytest.fixture
+def fleet(network):
+    return Fleet(network.public("launcher"))
+
+
+def log_of(machine):
+    return Path(f"{machine.name}.log").read_text()
+
+
+def has_lost_no_epoch(stopped, successor):
+    return int(notes(f"epochs-{successor.name}")[0]) >= int(notes(f"epochs-{stopped.name}")[-1])
+
+
+@pytest.mark.parametrize("mode", ["tables", "pytorch"])
+def test_a_machine_is_killed_another_joins_and_the_launcher_is_restarted(network, mode):
+    fleet = Fleet(network.public("launcher"), mode)
+    a, b, c = network.public("a"), network.behind_nat("b"), network.behind_nat("c")
+    fleet.listen()
+    fleet.add(a)
+    agents = [fleet.join(b), fleet.join(c)]
+    fleet.wait_for_training(b, c)
+    a.vanish()
+    fleet.wait_for_training(b, c)
+    agents.append(fleet.add(d := network.public("d")))
+
+    # The relayed nodes give each other up, and wait for the membership store.
+    logs = {machine: len(log_of(machine)) for machine in (b, c, d)}
+    fleet.kill_launcher()
+    fleet.wait_until(lambda: any("is paused" in log_of(m)[seen:] for m, seen in logs.items()))
+    fleet.listen("--resume", "cluster.silence_limit_s=3600")  # it must not wait for a
+    fleet.wait_for_training(b, c, d)
+
+    visible = [Path(f"/proc/{pid}/{part}").read_bytes() for machine in network.machines
+               for name, part in [("", "cmdline"), ("python", "environ")]
+               for pid in machine.processes(name)]
+    assert fleet.finish(*agents)["nodes_lost"] == 1
+    assert sorted(notes("starts")) == ["a", "b", "c", "d"]
+    visible += [path.read_bytes() for path in Path().rglob("*") if path.is_file()]
+    assert not any(fleet.token.encode() in content for content in visible)
+
+
+# ---- Links
+
+def test_links_are_opened_by_whichever_side_can_and_relayed_otherwise(network, fleet):
+    fleet.listen()
+    # Whichever of two nodes asks for their link, b has to call back either a or c.
+    a, b = network.public("a"), network.behind_nat("b")
+    c, d = network.public("c"), network.behind_nat("d")
+    agents = [fleet.add(machine) for machine in (a, b, c, d)]
+    assert a.peers_of_nodes() == {b.address, c.address, d.address}
+    assert b.peers_of_nodes() == d.peers_of_nodes() == {a.address, c.address}
+    assert fleet.finish(*agents)["nodes_lost"] == 0
+
+
+def has_in_memory(pid, text):
+    ranges = re.findall(r"^(\w+)-(\w+) rw", Path(f"/proc/{pid}/maps").read_text(), re.M)
+    with open(f"/proc/{pid}/mem", "rb") as memory:
+        for start, end in ((int(start, 16), int(end, 16)) for start, end in ranges):
+            with contextlib.suppress(OSError):
+                if text in os.pread(memory.fileno(), end - start, start):
+                    return True
+    return False
+
+
+@pytest.mark.parametrize("settings", [[], ["cluster.encrypt=never"]], ids=["default", "control"])
+def test_the_launcher_cannot_read_what_it_relays(network, fleet, settings):
+    """A capture of packets would show only the TLS of the launcher's own channels."""
+    fleet.listen(*settings)
+    for name in "ab":
+        fleet.add(network.behind_nat(name))
+    looks = []
+
+    def has_looked_enough():
+        looks.append(has_in_memory(fleet.launcher.pid, PLAINTEXT))
+        return any(looks) if settings else len(notes("epochs-b")) > 20
+
+    fleet.wait_until(has_looked_enough)
+    assert any(looks) == bool(settings)
+
+
+def test_a_forwarded_port_is_used_and_a_wrong_announcement_is_refused(network, fleet):
+    fleet.listen()
+    a, b = network.behind_nat("a"), network.behind_nat("b", forwards=[(40001, 7001)])
+    first = fleet.add(a)
+    assert exit_codes(fleet.join(b, "--port=7001", f"--announce={b.address}:40002")) == [1]
+    assert f"{b.address}:40002" in log_of(b) and notes("starts") == ["a"]
+    second = fleet.add(b, "--port=7001", f"--announce={b.address}:40001")
+    assert a.peers_of_nodes() == {b.address}
+    fleet.finish(first, second)
+
+
+# It keeps 400 idle connections to each address, and replaces those that are closed.
+FLOOD = """
+import select, socket, sys, time
+addresses = [tuple(word.split(":")) for word in sys.argv[1:]]
+held = {socket.create_connection(address): address for address in addresses * 400}
+print(flush=True)
+while True:
+    for closed in select.select(held, [], [])[0]:
+        assert closed.recv(1) == b""
+        closed.close()
+        address = held.pop(closed)
+        held[socket.create_connection(address)] = address
+    time.sleep(0.2)
+"""
+
+
+def test_strangers_get_nothing_and_keep_nobody_out(network, fleet):
+    fleet.listen()
+    a, b, stranger = network.public("a"), network.behind_nat("b"), network.public("stranger")
+    first = fleet.add(a, "--port=7001")
+    assert exit_codes(fleet.join(stranger, token="not the token of this job")) == [1]
+    assert notes("starts") == ["a"] and not os.listdir(stranger.disk)
+
+    flood = subprocess.Popen([*stranger.enter, sys.executable, "-c", FLOOD, f"{a.address}:7001",
+                              f"{fleet.home.address}:{PORT}"], stdout=subprocess.PIPE)
+    assert flood.stdout.readline()
+    second = fleet.add(b)
+    assert b.peers_of_nodes() == {a.address} and flood.poll() is None
+    flood.kill()
+    assert fleet.finish(first, second)["nodes_lost"] == 0
+
+
+# ---- Results and resumes
+
+@pytest.mark.parametrize("mode, folder", [("tables", "run"), ("exact_steps", "elsewhere")])
+def test_a_stopped_job_resumes_on_new_machines(network, mode, folder):
+    fleet = Fleet(network.public("launcher"), mode)
+    settings = [] if folder == "run" else [f"checkpoint.dir={folder}"]
+    a, b, c, d = map(network.public, "abcd")
+    fleet.listen(*settings)
+    agents = [fleet.add(a), fleet.add(b)]
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher, *agents) == [STOPPED] * 3
+    assert list((fleet.home.disk / folder).rglob("manifest.json"))
+    fleet.listen("--resume", "--min-nodes=2", *settings)
+    agents = [fleet.join(c), fleet.add(d)]
+    fleet.wait_for_news(c)
+    assert has_lost_no_epoch(a, c)
+    assert (fleet.home.disk / fleet.events("run_started")[-1]["resumed_from"]).exists()
+    fleet.finish(*agents)
+
+
+@pytest.mark.parametrize("mode", ["tables", "exact_steps"])
+def test_all_machines_are_preempted_and_a_new_one_continues(network, mode):
+    fleet = Fleet(network.public("launcher"), mode)
+    a, b, c = map(network.public, "abc")
+    fleet.listen()
+    agents = [fleet.add(a), fleet.add(b)]
+    for agent in agents:
+        agent.terminate()
+    assert exit_codes(*agents) == [STOPPED] * 2
+    fleet.finish(fleet.add(c))
+    assert has_lost_no_epoch(a, c)
+
+
+def test_all_machines_vanish_and_a_new_one_continues(network, fleet):
+    a, b, c = map(network.public, "abc")
+    fleet.listen("checkpoint.every=2 epochs", IMPATIENT)
+    fleet.add(a)
+    fleet.add(b)
+    fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
+    a.vanish()
+    b.vanish()
+    fleet.finish(fleet.add(c))
+    assert int(notes("epochs-c")[0]) > 2
+
+
+@pytest.mark.parametrize("mode, kind", [("tables", "public"), ("exact_steps", "public"),
+                                        ("exact_steps", "behind_nat")])
+def test_nodes_save_without_the_launcher_and_upload_when_they_return(network, mode, kind):
+    fleet = Fleet(network.public("launcher"), mode)
+    a, b = map(getattr(network, kind), "ab")
+    fleet.listen("cluster.patience_s=5", IMPATIENT)
+    agents = [fleet.add(a), fleet.add(b)]
+    Path("hold").touch()  # a program that is cut off during an evaluation cannot save
+    fleet.wait_until(lambda: kind == "public" or notes("held"))
+    fleet.kill_launcher()
+    Path("hold").unlink()
+    assert exit_codes(*agents) == [RETRY] * 2
+    assert not list(fleet.run.glob("checkpoints/*"))
+    Path("epochs-a").unlink()
+    fleet.listen("--resume", IMPATIENT)
+    fleet.finish(fleet.add(a))
+    assert has_lost_no_epoch(b, a)
+
+
+def test_a_launcher_that_is_stopped_before_it_has_taken_over_leaves_the_nodes_alone(network, fleet):
+    fleet.listen()
+    agents = [fleet.add(network.public(name)) for name in "ab"]
+    fleet.kill_launcher()
+    agents[1].send_signal(signal.SIGSTOP)
+    fleet.listen("--resume")
+    fleet.wait_for_news()
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [STOPPED]
+    agents[1].send_signal(signal.SIGCONT)
+    fleet.listen("--resume")
+    assert fleet.finish(*agents)["nodes_lost"] == 0 and notes("starts") == ["a", "b"]
+
+
+@pytest.mark.parametrize("mode", ["tables", "exact_steps"])
+def test_a_job_is_not_finished_until_its_results_have_arrived(network, mode):
+    fleet = Fleet(network.public("launcher"), mode)
+    a, b = map(network.public, "ab")
+    fleet.listen(IMPATIENT)
+    uploader, other = fleet.add(a), fleet.add(b)
+    uploader.send_signal(signal.SIGSTOP)
+    Path("finish").touch()
+    last_file = "summary.json" if mode == "tables" else "model.safetensors"
+    fleet.wait_until(lambda: list(a.disk.rglob(last_file)))
+    a.vanish()
+    fleet.finish(other)
+
+
+def test_nodes_are_added_and_removed_at_the_launcher(network, fleet):
+    fleet.listen()
+    agents = [fleet.add(a := network.public("a")), fleet.add(network.public("b"))]
+    for words, totals in [(["join"], {"nodes": 3}),
+                          (["leave", "--node=1"], {"nodes": 2, "nodes_left": 1})]:
+        assert exit_codes(fleet.start(fleet.home, *words, "fleet_program", "--out=run")) == [0]
+        fleet.wait_until(lambda totals=totals: fleet.events("nodes_changed", **totals))
+    fleet.wait_for_training(a)
+    assert fleet.finish(*agents)["nodes_lost"] == 0 and len(notes("starts")) == 3
+
+
+# ---- ssh
+
+SSH_CONFIG = """Host alias
+    HostName {alias}
+Host *
+    IdentityFile {folder}/key
+    UserKnownHostsFile {folder}/known_hosts
+    StrictHostKeyChecking accept-new
+    BatchMode yes
+    ConnectTimeout 10
+"""
+
+
+def start_sshd(machine):
+    key = Path("key").absolute()
+    machine.shell(f"ip link set own up; mkdir -p /run/sshd; {shutil.which('sshd')} -f /dev/null "
+                  f"-h {key} -o AuthorizedKeysFile={key}.pub -o StrictModes=no -o UsePAM=yes "
+                  "-o SetEnv=TMPDIR=/run")
+    wait_until(lambda: machine.shell("ss -Htln sport 22"))
+
+
+def test_hosts_outlast_their_connections_a_reboot_and_the_launcher(network):
+    needs("ssh", "sshd", "ssh-keygen")
+    fleet = Fleet(network.behind_nat("launcher"))
+    hosts = a, b, c = [network.public(name) for name in "abc"]
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "key"], check=True)
+    config = Path("ssh_config").absolute()
+    config.write_text(SSH_CONFIG.format(alias=b.address, folder=config.parent))
+    for host in hosts:
+        start_sshd(host)
+    options = [f"--hosts=root@{a.address},alias,{c.address}", f"--ssh=ssh -F {config}"]
+    fleet.launch(*options)
+    fleet.wait_for_news(*hosts)
+    assert b.peers_of_nodes() == {a.address, c.address}
+    assert not any(fleet.token in Path(f"/proc/{pid}/cmdline").read_text()
+                   for machine in network.machines for pid in machine.processes())
+    assert fleet.home.kill("ssh")
+    fleet.wait_for_news(*hosts)
+
+    a.vanish()
+    fleet.wait_for_training(b, c)
+    start_sshd(a)
+    fleet.wait_for_news(*hosts)
+
+    fleet.kill_launcher()
+    fleet.wait_for_training(*hosts)
+    fleet.launch("--resume", *options)
+    fleet.wait_for_news(*hosts)
+    assert fleet.finish()["nodes_lost"] == 1
+    assert sorted(notes("starts")) == ["a", "a", "b", "c"]
+    wait_until(lambda: not any(host.processes("hemiola") for host in hosts))
