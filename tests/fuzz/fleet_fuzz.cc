@@ -27,6 +27,7 @@ std::string path_from(FuzzedDataProvider& in) {
 Offer offer_from(FuzzedDataProvider& in) {
   Offer offer{1, path_from(in), {{path_from(in), in.ConsumeIntegralInRange(0u, 2u)}}};
   if (in.ConsumeBool()) {
+    offer.folder = in.ConsumeBool() ? "checkpoints" : "model";
     const Shard shard{{offer.files[0].name, offer.files[0].bytes}, 1};
     offer.manifest = to_json({.tables = {{.name = "t", .rows = 1, .columns = 1, .shards = {shard}}},
                               .sequence = in.ConsumeIntegral<uint32_t>(),
