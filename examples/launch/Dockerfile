@@ -1,13 +1,13 @@
-# Images for the Kubernetes examples. This file has not been tested. From the repository's root:
+# Images for kubernetes.yaml and python-kubernetes.yaml. From the repository's root:
 #
-#   docker build -f examples/launch/Dockerfile --target hemiola -t hemiola .
-#   docker build -f examples/launch/Dockerfile --target pytorch -t my-training \
+#   docker build -f examples/launch/Dockerfile --target hemiola -t hemiola:1 .
+#   docker build -f examples/launch/Dockerfile --target pytorch -t my-training:1 \
 #     --build-arg SCRIPT=train.py .
 #
-# The first image is for kubernetes.yaml, and the second for python-kubernetes.yaml.
+# With `--build-context wheel=build/dist`, they take the wheel of `make wheel` and compile nothing.
 
-# Builds the wheel, which contains the command `hemiola` too. auditwheel copies the shared libraries
-# that it needs into it, so the other stages need not install them.
+# The wheel contains the command `hemiola` too. auditwheel copies the shared libraries that it needs
+# into it, so the other stages need not install them.
 FROM debian:12-slim AS build
 WORKDIR /source
 COPY scripts/setup.sh scripts/
@@ -17,20 +17,31 @@ COPY . .
 RUN python3 -m venv /opt/tools \
   && /opt/tools/bin/pip install auditwheel patchelf \
   && /opt/tools/bin/pip wheel --no-deps --wheel-dir /raw . \
-  && PATH="/opt/tools/bin:$PATH" auditwheel repair --wheel-dir /wheels /raw/*.whl
+  && PATH="/opt/tools/bin:$PATH" auditwheel repair --wheel-dir /wheel /raw/*.whl
 
-FROM debian:12-slim AS hemiola
+FROM scratch AS wheel
+COPY --from=build /wheel /
+
+FROM debian:12-slim AS base
 # libcurl is loaded only by jobs that use etcd, so the wheel does not contain it.
 RUN apt-get update \
   && apt-get install -y --no-install-recommends ca-certificates libcurl4 python3-venv \
-  && rm -rf /var/lib/apt/lists/*
-COPY --from=build /wheels /wheels
-RUN python3 -m venv /opt/hemiola && /opt/hemiola/bin/pip install --no-cache-dir /wheels/*.whl
-ENV PATH="/opt/hemiola/bin:$PATH"
+  && rm -rf /var/lib/apt/lists/* \
+  && python3 -m venv /opt/hemiola \
+  && /opt/hemiola/bin/pip install --no-cache-dir numpy
+ENV PATH="/opt/hemiola/bin:$PATH" PYTHONUNBUFFERED=1
+
+FROM base AS hemiola
+COPY --from=wheel /*.whl /wheel/
+RUN pip install --no-cache-dir /wheel/*.whl
 CMD ["hemiola", "--help"]
 
-FROM hemiola AS pytorch
-RUN pip install --no-cache-dir torch
+FROM base AS pytorch
+# The arguments of `pip install`. The default build includes CUDA, and takes several gigabytes.
+ARG TORCH=torch
+RUN pip install --no-cache-dir ${TORCH}
+COPY --from=wheel /*.whl /wheel/
+RUN pip install --no-cache-dir /wheel/*.whl
 # Your training script, as a path within the repository.
 ARG SCRIPT=examples/pytorch/clicks.py
 COPY ${SCRIPT} /app/train.py

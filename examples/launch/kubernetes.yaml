@@ -1,133 +1,102 @@
-# A built-in model on four nodes, as an indexed Job. etcd holds the membership, so any pod may fail,
-# and its replacement joins the running job. This manifest has not been tested on a cluster.
+# A built-in model on four workers. Any pod may be deleted at any time. Needs Kubernetes 1.31, and
+# the image `hemiola` of the Dockerfile beside this file.
 #
+#   kubectl create secret generic hemiola --from-file=token=<(openssl rand -hex 32)
+#   kubectl create configmap hemiola --from-file=job.toml=examples/ratings.toml
 #   kubectl apply -f examples/launch/kubernetes.yaml
+#   kubectl patch job hemiola-workers -p '{"spec":{"parallelism":6}}'    # more or fewer workers
 #
-# To add nodes while it runs, up to --max-nodes, or to remove some, which hand over their state:
-#   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":6,"parallelism":6}}'
-#   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":3,"parallelism":3}}'
-#
-# The image: docker build -f examples/launch/Dockerfile --target hemiola -t hemiola .
-# The secret: kubectl create secret generic hemiola --from-literal=secret=$(openssl rand -hex 32)
+# Kubernetes doubles its delay whenever it retries a pod. So these Jobs retry none, and go on to
+# their next index instead: `completions` is their supply of pods, and one success completes them.
 apiVersion: v1
 kind: Service
 metadata:
-  name: hemiola
+  name: hemiola-launcher
 spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector:
-    job-name: hemiola
+  selector: {job-name: hemiola-launcher}
+  ports: [{port: 7070}]
+---
+# The checkpoints, the model and the report. `kubectl delete -f` deletes them too.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: hemiola-results
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 10Gi}}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: hemiola
+  name: hemiola-launcher
 spec:
+  parallelism: 1
   completionMode: Indexed
-  completions: 4
-  parallelism: 4
-  backoffLimit: 100
-  # A node exits with 0 only if the run has finished. A pod that failed shortly before the end has
-  # no job left to join, so its index would never succeed. This needs Kubernetes 1.31 or later.
+  completions: 100
+  backoffLimitPerIndex: 0
   successPolicy:
-    rules:
-      - succeededCount: 1
+    rules: [{succeededCount: 1}]
   podFailurePolicy:
     rules:
       - action: FailJob  # another attempt cannot help
-        onExitCodes: {containerName: node, operator: In, values: [1, 2]}
-      - action: Ignore  # the pod was asked to leave, which does not count as an attempt
-        onExitCodes: {containerName: node, operator: In, values: [130]}
+        onExitCodes: {operator: In, values: [1, 2]}
   template:
     spec:
-      subdomain: hemiola
       restartPolicy: Never
-      # On SIGTERM a node hands over its state, and the last ones write the summary and the model.
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 120  # to receive a checkpoint
+      shareProcessNamespace: true  # as process 1, a command would ignore SIGTERM while it starts
       containers:
-        - name: node
-          image: hemiola:latest
-          command: ["hemiola", "train", "/job/job.toml"]
-          workingDir: /run/hemiola
-          args:
-            - "--nodes=4"
-            - "--max-nodes=6"
-            - "--resume=auto"
-            - "--rendezvous=tcp:hemiola-0.hemiola:29400"
-            - "cluster.etcd=http://hemiola-etcd-0.hemiola-etcd:2379"
-            - "cluster.secret_file=/secret/secret"
+        - name: launcher
+          image: hemiola:1
+          command: [hemiola, train, --listen=7070, --nodes=0, --resume=auto, --events=events.jsonl]
+          # A job that began on one worker would choose a scheme for a single machine.
+          args: [--min-nodes=2, /job/job.toml]
+          workingDir: /results
+          env:
+            - name: HEMIOLA_TOKEN
+              valueFrom: {secretKeyRef: {name: hemiola, key: token}}
           volumeMounts:
-            - {name: job, mountPath: /job, readOnly: true}
-            - {name: secret, mountPath: /secret, readOnly: true}
-            - {name: run, mountPath: /run/hemiola}
+            - {name: job, mountPath: /job}
+            - {name: results, mountPath: /results}
       volumes:
         - name: job
-          configMap: {name: hemiola-job}
-        - name: secret
-          secret: {secretName: hemiola, defaultMode: 0400}
-        # Holds the summary, the checkpoints and the model. It is shared, because any pod may lead.
-        - name: run
-          persistentVolumeClaim: {claimName: hemiola-run}
+          configMap: {name: hemiola}
+        - name: results
+          persistentVolumeClaim: {claimName: hemiola-results}
 ---
-apiVersion: v1
-kind: ConfigMap
+apiVersion: batch/v1
+kind: Job
 metadata:
-  name: hemiola-job
-data:
-  job.toml: |
-    [data]
-    kind = "synthetic"
-    generator = "ratings"
-    examples = 1_000_000
-    [model]
-    kind = "mf"
-    [train]
-    epochs = 20
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: hemiola-run
+  name: hemiola-workers
 spec:
-  accessModes: ["ReadWriteMany"]
-  resources: {requests: {storage: 10Gi}}
----
-# etcd has one member. While it is down, training continues, but no node can join or leave.
-apiVersion: v1
-kind: Service
-metadata:
-  name: hemiola-etcd
-spec:
-  clusterIP: None
-  selector: {app: hemiola-etcd}
----
-apiVersion: apps/v1
-kind: StatefulSet
-metadata:
-  name: hemiola-etcd
-spec:
-  serviceName: hemiola-etcd
-  replicas: 1
-  selector:
-    matchLabels: {app: hemiola-etcd}
+  parallelism: 4
+  completionMode: Indexed
+  completions: 1000
+  backoffLimitPerIndex: 0
+  # A worker exits with 0 only when the launcher does. This also ends those that came too late.
+  successPolicy:
+    rules: [{succeededCount: 1}]
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {operator: In, values: [1, 2]}
   template:
-    metadata:
-      labels: {app: hemiola-etcd}
     spec:
+      restartPolicy: Never
+      terminationGracePeriodSeconds: 120  # to hand over its state
+      shareProcessNamespace: true
       containers:
-        - name: etcd
-          image: registry.k8s.io/etcd:3.5.15-0
-          command:
-            - etcd
-            - --data-dir=/data
-            - --listen-client-urls=http://0.0.0.0:2379
-            - --advertise-client-urls=http://hemiola-etcd-0.hemiola-etcd:2379
+        - name: worker
+          image: hemiola:1
+          command: [hemiola, join, "hemiola-launcher:7070"]
+          workingDir: /scratch
+          env:
+            - name: HEMIOLA_TOKEN
+              valueFrom: {secretKeyRef: {name: hemiola, key: token}}
+          resources:
+            requests: {cpu: 100m}  # fits any cluster; ask for what your model needs
           volumeMounts:
-            - {name: data, mountPath: /data}
-  volumeClaimTemplates:
-    - metadata:
-        name: data
-      spec:
-        accessModes: ["ReadWriteOnce"]
-        resources: {requests: {storage: 1Gi}}
+            - {name: scratch, mountPath: /scratch}
+      volumes:
+        - name: scratch
+          emptyDir: {}

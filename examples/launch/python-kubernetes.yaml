@@ -1,80 +1,98 @@
-# A Python script on four nodes, as an indexed Job. The shared volume holds the membership, so any
-# pod may fail, and its replacement joins the running job. This manifest has not been tested on a
-# cluster.
+# A Python script on four workers. Any pod may be deleted at any time. Needs Kubernetes 1.31, and
+# the image `pytorch` of the Dockerfile beside this file.
 #
-#   kubectl create secret generic hemiola --from-literal=secret=$(openssl rand -hex 32)
+#   kubectl create secret generic hemiola --from-file=token=<(openssl rand -hex 32)
 #   kubectl apply -f examples/launch/python-kubernetes.yaml
+#   kubectl patch job train-workers -p '{"spec":{"parallelism":6}}'    # more or fewer workers
 #
-# To add nodes while it runs, up to cluster.max_nodes:
-#
-#   kubectl patch job train --type=merge -p '{"spec":{"completions":6,"parallelism":6}}'
-#
-# The image needs Python, PyTorch, hemiola and the script; the Dockerfile beside this file builds
-# one. If the script passes resume="auto" to join(), the job also continues from its last checkpoint
-# after all pods have failed.
+# Kubernetes doubles its delay whenever it retries a pod. So these Jobs retry none, and go on to
+# their next index instead: `completions` is their supply of pods, and one success completes them.
 apiVersion: v1
 kind: Service
 metadata:
-  name: train
+  name: train-launcher
 spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector:
-    job-name: train
+  selector: {job-name: train-launcher}
+  ports: [{port: 7070}]
+---
+# The checkpoints, the model and the report. `kubectl delete -f` deletes them too.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: train-results
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 10Gi}}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: train
+  name: train-launcher
 spec:
+  parallelism: 1
   completionMode: Indexed
-  completions: 4
-  parallelism: 4
-  backoffLimit: 100
+  completions: 100
+  backoffLimitPerIndex: 0
+  successPolicy:
+    rules: [{succeededCount: 1}]
   podFailurePolicy:
     rules:
       - action: FailJob  # another attempt cannot help
-        onExitCodes: {containerName: node, operator: In, values: [1, 2]}
-      - action: Ignore  # the pod was asked to leave, which does not count as an attempt
-        onExitCodes: {containerName: node, operator: In, values: [130]}
+        onExitCodes: {operator: In, values: [1, 2]}
   template:
     spec:
-      subdomain: train
       restartPolicy: Never
-      # On SIGTERM a node finishes its micro-batch, and the last ones write a checkpoint.
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 120  # to receive a checkpoint
+      shareProcessNamespace: true  # as process 1, a command would ignore SIGTERM while it starts
       containers:
-        - name: node
-          image: my-training:latest
-          command: ["python", "/app/train.py"]
-          workingDir: /shared
+        - name: launcher
+          image: my-training:1
+          command: [hemiola, run, --listen=7070, --nodes=0, --resume=auto, --events=events.jsonl]
+          args: [python, /app/train.py]
+          workingDir: /results
           env:
-            - name: HEMIOLA_SETTINGS
-              value: >-
-                cluster.nodes=4
-                cluster.max_nodes=6
-                cluster.rendezvous=tcp:train-0.train:29400
-                cluster.membership_dir=/shared/members
-                cluster.secret_file=/secret/secret
-            # Results are only the same bit by bit if all nodes use the same number of threads.
-            - name: OMP_NUM_THREADS
-              value: "4"
-          resources:
-            requests: {cpu: 4}
+            - name: HEMIOLA_TOKEN
+              valueFrom: {secretKeyRef: {name: hemiola, key: token}}
           volumeMounts:
-            - {name: secret, mountPath: /secret, readOnly: true}
-            - {name: shared, mountPath: /shared}
+            - {name: results, mountPath: /results}
       volumes:
-        - name: secret
-          secret: {secretName: hemiola, defaultMode: 0400}
-        - name: shared
-          persistentVolumeClaim: {claimName: train-shared}
+        - name: results
+          persistentVolumeClaim: {claimName: train-results}
 ---
-# Its file system must support hard links, as NFS does. Otherwise use etcd, as in kubernetes.yaml.
-apiVersion: v1
-kind: PersistentVolumeClaim
+apiVersion: batch/v1
+kind: Job
 metadata:
-  name: train-shared
+  name: train-workers
 spec:
-  accessModes: ["ReadWriteMany"]
-  resources: {requests: {storage: 10Gi}}
+  parallelism: 4
+  completionMode: Indexed
+  completions: 1000
+  backoffLimitPerIndex: 0
+  # A worker exits with 0 only when the launcher does. This also ends those that came too late.
+  successPolicy:
+    rules: [{succeededCount: 1}]
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {operator: In, values: [1, 2]}
+  template:
+    spec:
+      restartPolicy: Never
+      terminationGracePeriodSeconds: 120  # to hand over its state
+      shareProcessNamespace: true
+      containers:
+        - name: worker
+          image: my-training:1
+          command: [hemiola, join, "train-launcher:7070"]
+          args: [python, /app/train.py]
+          workingDir: /scratch
+          env:
+            - name: HEMIOLA_TOKEN
+              valueFrom: {secretKeyRef: {name: hemiola, key: token}}
+          resources:
+            requests: {cpu: 100m}  # fits any cluster; ask for what your model needs
+          volumeMounts:
+            - {name: scratch, mountPath: /scratch}
+      volumes:
+        - name: scratch
+          emptyDir: {}

@@ -346,131 +346,34 @@ def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
 
 # ---- Kubernetes
 
-class Pods:
-    """Imitates the controller of an indexed Kubernetes Job, with a local process for each pod."""
-
-    def __init__(self, hemiola, container, replace):
-        self.hemiola, self.replace = hemiola, replace
-        self.args = [self.localize(w) for w in container["command"][1:] + container["args"]]
-        self.pods = {}
-        self.stderr = []
-
-    def localize(self, arg):
-        for in_cluster, local in self.replace.items():
-            arg = arg.replace(in_cluster, local)
-        return arg
-
-    def start(self, index):
-        self.pods[index] = self.hemiola.start(*self.args, env={"JOB_COMPLETION_INDEX": str(index)})
-
-    def delete(self, index):
-        """Sends SIGTERM and waits for the pod to exit, as Kubernetes does when it scales down."""
-        pod = self.pods.pop(index)
-        pod.send_signal(signal.SIGTERM)
-        self.stderr.append(pod.communicate(timeout=60)[1])
-        return pod.returncode
-
-    def kill(self, index):
-        kill_and_wait(self.pods[index])
-
-    def join(self):
-        codes = {}
-        for index, pod in self.pods.items():
-            self.stderr.append(pod.communicate(timeout=120)[1])
-            codes[index] = pod.returncode
-        return codes
-
-    def end(self):
-        for pod in self.pods.values():
-            kill_and_wait(pod)
-
-
-def manifest(name="kubernetes.yaml"):
-    parts = list(yaml.safe_load_all((LAUNCH / name).read_text()))
-    return {(p["kind"], p["metadata"]["name"]): p for p in parts}
-
-
-def test_the_kubernetes_manifest_for_a_python_script_is_consistent():
-    parts = manifest("python-kubernetes.yaml")
-    job = parts["Job", "train"]["spec"]
-    pod = job["template"]["spec"]
-    container, = pod["containers"]
-    variables = {variable["name"]: variable["value"] for variable in container["env"]}
-    settings = dict(word.split("=") for word in variables["HEMIOLA_SETTINGS"].split())
-    assert int(settings["cluster.nodes"]) == job["completions"] == job["parallelism"]
-    assert settings["cluster.rendezvous"].startswith(f"tcp:train-0.{pod['subdomain']}:")
-    assert parts["Service", pod["subdomain"]]["spec"]["selector"] == {"job-name": "train"}
-    mounts = [mount["mountPath"] + "/" for mount in container["volumeMounts"]]
-    for key in ("cluster.membership_dir", "cluster.secret_file"):
-        assert settings[key].startswith(tuple(mounts))
-
-
-def test_the_kubernetes_manifest_is_consistent():
-    parts = manifest()
-    job = parts["Job", "hemiola"]["spec"]
-    assert job["completionMode"] == "Indexed" and job["completions"] == job["parallelism"]
-    pod = job["template"]["spec"]
-    container, = pod["containers"]
-    assert f"--nodes={job['completions']}" in container["args"]
-    # Pods are reached by name through a headless service, even before they are ready.
-    service = parts["Service", pod["subdomain"]]["spec"]
-    assert service["clusterIP"] == "None" and service["publishNotReadyAddresses"]
-    assert service["selector"] == {"job-name": "hemiola"}
-    assert any(a.startswith(f"--rendezvous=tcp:hemiola-0.{pod['subdomain']}:")
-               for a in container["args"])
-    etcd = parts["StatefulSet", "hemiola-etcd"]["spec"]
-    assert ("Service", etcd["serviceName"]) in parts
-    assert etcd["selector"]["matchLabels"] == etcd["template"]["metadata"]["labels"]
-    assert parts["Service", etcd["serviceName"]]["spec"]["selector"] == \
-        etcd["selector"]["matchLabels"]
-    mounted = {v["name"] for v in pod["volumes"]}
-    assert {m["name"] for m in container["volumeMounts"]} == mounted
-    for volume in pod["volumes"]:
-        if "configMap" in volume:
-            assert ("ConfigMap", volume["configMap"]["name"]) in parts
-        if "persistentVolumeClaim" in volume:
-            assert ("PersistentVolumeClaim", volume["persistentVolumeClaim"]["claimName"]) in parts
-
-
-def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
-    needs("etcd", package="etcd-server")
-    parts = manifest()
-    container, = parts["Job", "hemiola"]["spec"]["template"]["spec"]["containers"]
-    job = parts["ConfigMap", "hemiola-job"]["data"]["job.toml"]
-    hemiola.write("job.toml", job.replace("1_000_000", "40_000").replace("20", "80"))
-    secret = pathlib.Path(hemiola.write("secret", "0123456789abcdef0123456789abcdef"))
-    secret.chmod(0o400)
-    etcd = Etcd(hemiola.folder)
-    pods = Pods(hemiola, container, {
-        "hemiola-0.hemiola:29400": f"127.0.0.1:{free_port()}",
-        "http://hemiola-etcd-0.hemiola-etcd:2379": etcd.urls[0], "/job/job.toml": hemiola.job,
-        "/secret/secret": str(secret)})
-    pods.args += ["train.evaluate_every=0", "train.batch_size=64", *STALL_1MS, EVENTS]
+@pytest.mark.parametrize("name", ["kubernetes.yaml", "python-kubernetes.yaml"])
+def test_the_commands_of_a_manifest_work_together(hemiola, name):
+    """tests/kubernetes/run.sh tests the rest of the manifests, on a real cluster."""
+    service, _, launcher, workers = yaml.safe_load_all((LAUNCH / name).read_text())
+    assert service["spec"]["selector"] == {"job-name": launcher["metadata"]["name"]}
+    local = {service["metadata"]["name"]: "127.0.0.1",
+             str(service["spec"]["ports"][0]["port"]): str(free_port()),
+             "/job/job.toml": hemiola.job, "python": sys.executable,
+             "/app/train.py": hemiola.write("train.py", "")}
+    pods = []
     try:
-        for index in range(4):
-            pods.start(index)
-        wait_until(lambda: hemiola.epochs_done() >= 2)
-        pods.kill(0)  # the leader
-        wait_until(lambda: hemiola.epochs_done() >= 6)
-        pods.start(0)
-        wait_until(lambda: hemiola.epochs_done() >= 10)
-        for index in (4, 5):
-            pods.start(index)
-        wait_until(lambda: hemiola.epochs_done() >= 35)
-        assert [pods.delete(index) for index in (5, 4, 3)] == [130] * 3, pods.stderr
-        assert set(pods.join().values()) == {0}, pods.stderr
-        summary = hemiola.summary()
-        assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 81))
-        # One failure, three joins and three leaves, some of them at the same time.
-        assert summary["membership_changes"] >= 4
-        samples_per_epoch = summary["epochs"][0]["samples"]
-        assert all(e["samples"] == samples_per_epoch for e in summary["epochs"])
-        # Only the final leader reports the result.
-        assert len(hemiola.events("run_finished")) == 1, pods.stderr
-        assert "left" in hemiola.failure_codes(), pods.stderr
+        for job in (launcher, workers):
+            container, = job["spec"]["template"]["spec"]["containers"]
+            args = [re.sub("|".join(local), lambda found: local[found[0]], word)
+                    for word in container["command"][1:] + container.get("args", [])]
+            folder = hemiola.folder / container["name"]
+            folder.mkdir()
+            token, = container["env"]
+            if job is workers:
+                args.insert(1, "--nodes=2")
+            pods.append(hemiola.start(*args, cwd=folder,
+                                      env={token["name"]: "0123456789abcdef" * 4 + "\n",
+                                           "JOB_COMPLETION_INDEX": "40"}))
+        stderr = [pod.communicate(timeout=60)[1] for pod in pods]
+        assert [pod.returncode for pod in pods] == [0, 0], stderr
     finally:
-        pods.end()
-        etcd.stop()
+        for pod in pods:
+            kill_and_wait(pod)
 
 
 class IndexedJob:
@@ -541,6 +444,32 @@ def test_with_a_store_pods_join_while_pod_0_has_no_name(hemiola, indexed_job):
 
 
 # ---- etcd
+
+def test_with_etcd_nodes_fail_restart_and_change_in_number(hemiola):
+    needs("etcd", package="etcd-server")
+    etcd = Etcd(hemiola.folder)
+    port = free_port()
+    args = [*LONG, *STALL_1MS, EVENTS, "--max-nodes=4", f"cluster.etcd={etcd.urls[0]}"]
+    nodes = [start_torchrun_rank(hemiola, rank, 3, port, *args) for rank in range(3)]
+    try:
+        hemiola.wait_for_event(nodes[0], "epoch_finished")
+        nodes[0].kill()
+        nodes += [start_torchrun_rank(hemiola, rank, 3, port, *args) for rank in (0, 3)]
+        hemiola.wait_for_nodes(nodes[1], nodes=4, nodes_lost=1)
+        for node in nodes[1:]:
+            node.terminate()
+            stderr = node.communicate(timeout=60)[1]
+            assert node.returncode == 130, stderr
+        epochs = hemiola.summary()["epochs"]
+        assert [epoch["epoch"] for epoch in epochs] == list(range(1, len(epochs) + 1))
+        assert len({epoch["samples"] for epoch in epochs}) == 1
+        assert len(hemiola.events("run_finished")) == 1
+        assert "left" in hemiola.failure_codes()
+    finally:
+        for node in nodes:
+            kill_and_wait(node)
+        etcd.stop()
+
 
 def test_a_leader_that_was_frozen_until_the_job_ended_does_not_continue_alone(hemiola):
     needs("etcd", package="etcd-server")
