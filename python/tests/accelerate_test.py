@@ -116,6 +116,22 @@ def test_the_job_fails_if_the_leader_dies_while_it_saves_inside_the_last_step():
     assert "the main process has failed in the last step" in job.output
 
 
+def test_a_question_that_only_another_node_asks_in_the_last_step_is_no_failure_of_the_leader():
+    script = write_script("""
+        from accelerate_program import *
+        accelerator, model = Accelerator(gradient_accumulation_steps=2), make_model(0)
+        model, optimizer, loader = accelerator.prepare(
+            model, torch.optim.SGD(model.parameters()), DataLoader(ROWS, 4))
+        for epoch in accelerator.epochs(1):
+            for rows in loader:
+                accelerator.backward(loss_of(model, rows))
+                optimizer.step()
+                if not accelerator.run.is_leader:  # as `index % 10 == 0` can be, with enumerate()
+                    accelerator.log({"rows": len(rows)})
+        """)
+    assert Job(script, nodes=2, env={"PYTHONPATH": str(Path(__file__).parent)}).wait() == 0
+
+
 def prepared(accelerator, data=program.ROWS):
     model = program.make_model(dropout=0)
     optimizer = torch.optim.SGD(model.parameters(), lr=0.02, momentum=0.9)

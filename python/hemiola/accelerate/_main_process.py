@@ -22,7 +22,8 @@ class MainProcess:
         self.before_closing: Callable[[], None] = lambda: None  # called on the leader
         self._waits = True
         self._answer_in_section: bool | None = None
-        self._answer_in_step: bool | None = None  # the last one for which nobody has waited
+        self._has_asked_in_step = False  # in the last iteration, and without waiting
+        self._answer_in_step = False  # if it has not asked, the one that it would have got
         self.has_failed_in_last_step = False  # of the last pass, after the script had asked
 
     def is_leader(self) -> bool:
@@ -31,7 +32,7 @@ class MainProcess:
 
     def is_this_one(self) -> bool:
         if not (self._waits and self._run._engine.is_open):
-            self._answer_in_step = self.is_leader()
+            self._has_asked_in_step, self._answer_in_step = True, self.is_leader()
             return self._answer_in_step
         if self._answer_in_section is None:
             while not (leads := self.is_leader()) and not self._collectives.any(False):
@@ -42,7 +43,8 @@ class MainProcess:
         return self._answer_in_section
 
     def begin_iteration(self) -> None:
-        self._waits, self._answer_in_step = False, None
+        self._waits = self._has_asked_in_step = False
+        self._answer_in_step = self.is_leader()
 
     def meet(self) -> None:
         """A barrier. The nodes then run the same code, and so can wait, until the next step."""
@@ -52,8 +54,7 @@ class MainProcess:
     def end_pass(self) -> None:
         """A collective operation."""
         self.meet()
-        asked, survived = self._collectives.sum([self._answer_in_step is not None,
-                                                 self._answer_in_step is True])
+        asked, survived = self._collectives.sum([self._has_asked_in_step, self._answer_in_step])
         self.has_failed_in_last_step = asked > 0 and survived == 0
 
     def _close_section(self) -> None:
