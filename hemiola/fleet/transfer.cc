@@ -149,7 +149,9 @@ std::optional<Answer> IncomingFiles::on(const Offer& offer) {
     if (offer_.removes) {
       for (const Offer::File& file : offer_.files)
         ::unlink((place.folder + "/" + file.name).c_str());
-      ::rmdir(place.folder.c_str());  // if it is empty
+      // The folders that are now empty go too.
+      std::filesystem::path folder = place.folder;
+      while (folder != place.scratch && ::rmdir(folder.c_str()) == 0) folder = folder.parent_path();
       return;
     }
     staging_ = fmt::format("{}/{}{:x}", place.scratch, kStagingPrefix, random_id());
