@@ -77,8 +77,8 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.patience_s", o.patience,
-        "how long a blocked job waits for the membership store, for half of its nodes, or for free "
-        "disk space")
+        "how long a blocked job waits for its launcher or membership store, for half of its nodes, "
+        "or for free disk space")
       .from(0, 1e6)
       .unit("s");
   s.add("cluster.on_silence", o.on_silence, {{"wait", OnSilence::wait}, {"end", OnSilence::end}},

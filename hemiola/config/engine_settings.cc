@@ -38,9 +38,9 @@ void declare_connections(Settings& s, ConnectionOptions& o) {
   s.add("cluster.transport", o.tcp, {{"unix", false}, {"tcp", true}},
         "kind of sockets between nodes on the same machine");
   s.add("cluster.rendezvous", o.rendezvous,
-        "address of node 0, tcp:HOST:PORT; by default the launcher provides it");
+        "address of node 0, tcp:HOST:PORT, if an external launcher does not provide it");
   s.add("cluster.secret_file", o.secret_file,
-        "file with the secret that all nodes share; needed on several machines")
+        "file with the job's token; external launchers need it on several machines")
       .path();
   declare_tls(s, o.tls);
   s.add("cluster.membership_dir", o.membership_dir,

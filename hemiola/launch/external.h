@@ -13,7 +13,7 @@
 namespace hemiola {
 
 // Throws Error if `cluster.rendezvous` or `cluster.secret_file` is invalid, even if it is unused.
-// `cluster.rendezvous` may be set only if the nodes are `launched` externally or with --hosts.
+// `cluster.rendezvous` may be set only if the nodes are `launched` externally.
 void check_connection_options(const EngineConfig& config, bool launched);
 
 // Parses HEMIOLA_SETTINGS, which holds key=value pairs separated by spaces. Throws Error.
