@@ -33,7 +33,7 @@ class Agent {
       : options_(options),
         uplink_(options.token, options.launcher, std::move(bridges)),
         gateway_(id_, options.token, std::move(gateway),
-                 has_terminal() ? net::Address::parse(options.launcher).host : "", folder_.path(),
+                 dials_launcher() ? net::Address::parse(options.launcher).host : "", folder_.path(),
                  [this](Message message) { send(std::move(message)); }) {}
 
   int run() try {
@@ -72,7 +72,8 @@ class Agent {
     std::string text;
   };
 
-  bool has_terminal() const { return !options_.launcher.empty(); }
+  // If not, the launcher has started it through a bridge.
+  bool dials_launcher() const { return !options_.launcher.empty(); }
 
   void wait(bool has_more) {
     std::vector<pollfd> fds = {{signals_.fd(), POLLIN, 0}, {listener_.fd(), POLLIN, 0}};
@@ -130,7 +131,7 @@ class Agent {
     };
     std::erase_if(children_, is_unlisted);
     if (std::exchange(attempt_, orders.attempt) != orders.attempt || !store_)
-      store_.emplace(folder_.path() + "/store", orders.membership);
+      store_.emplace(store_socket_, orders.membership);
     if (store_->membership().generation != orders.membership.generation)
       store_->publish(orders.membership);
     for (const Orders::Process& process : orders.processes) obey(process);
@@ -239,12 +240,11 @@ class Agent {
   std::string copy_of_resumed() const { return workspace_->path() + "/" + kResumedCheckpoint; }
 
   // The launcher's paths mean nothing here.
-  void start(Child& child, const Orders::Process& orders) try {
-    StartupMessage startup = decode_startup_message(Bytes::copy_of(orders.startup));
+  void adapt_to_this_machine(StartupMessage& startup) {
     NodePlace& place = startup.place;
     place.listen = "unix:" + gateway_.listener_of(place.self.value);
     place.agent = listener_.address();
-    if (!place.store_socket.empty()) place.store_socket = folder_.path() + "/store";
+    if (!place.store_socket.empty()) place.store_socket = store_socket_;
     Flags& flags = startup.flags;
     if (flags.resume && !workspace_->is_shared()) {
       resumed_from_ = std::exchange(flags.resume.path, copy_of_resumed());
@@ -259,13 +259,16 @@ class Agent {
     flags.run_folder = workspace_->path();
     flags.folder_is_explicit = true;
     if (!flags.events_file.empty()) flags.events_file = output_.events_file();
-    if (has_terminal()) flags.terminal = flags.colour = false;
-    startup.environment[kAgentVariable] = folder_.path() + "/agent";
+    if (dials_launcher()) flags.terminal = flags.colour = false;
+    startup.environment[kAgentVariable] = request_socket_;
     startup.environment["PYTHONUNBUFFERED"] = "1";
-    child.state = child.process
-                      .emplace(startup, NodeCommand{options_.command, output_.output_fd(),
-                                                    output_.errors_fd()})
-                      .state();
+  }
+
+  void start(Child& child, const Orders::Process& orders) try {
+    StartupMessage startup = decode_startup_message(Bytes::copy_of(orders.startup));
+    adapt_to_this_machine(startup);
+    const NodeCommand command{options_.command, output_.output_fd(), output_.errors_fd()};
+    child.state = child.process.emplace(startup, command).state();
   } catch (const Error& error) {
     child.state = {.instance = orders.instance, .report = {.outcome = node_outcome(error)}};
   }
@@ -322,6 +325,8 @@ class Agent {
   const AgentOptions& options_;
   const MachineId id_ = random_id();
   const PrivateFolder folder_;
+  const std::string store_socket_ = folder_.path() + "/store";
+  const std::string request_socket_ = folder_.path() + "/agent";
   InterceptedSignals signals_;
   Instant now_ = steady_now();
 
@@ -340,7 +345,7 @@ class Agent {
   IncomingFiles incoming_{
       [this](const Offer& offer) { return workspace_.value().place_for(offer); }};
   std::optional<net::MembershipServer> store_;
-  net::Listener listener_ = net::Listener::open("unix:" + folder_.path() + "/agent");
+  net::Listener listener_ = net::Listener::open("unix:" + request_socket_);
   std::list<Request> requests_;
   NodeOutput output_{folder_.path()};
   WriteQueue own_output_{STDOUT_FILENO}, own_errors_{STDERR_FILENO};

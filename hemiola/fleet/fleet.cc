@@ -114,7 +114,7 @@ uint32_t Fleet::begin(const Flags& flags) {
   StartupMessage common = common_startup_message(config_, flags, options_);
   common.place.secret = random_secret();
   if (config_.survives()) {
-    common.place.store_socket = "the agent's";
+    common.place.store_socket = "the agent's";  // which replaces any path with its own
     common.settings.push_back(
         {"cluster.max_nodes", std::to_string(config_.max_nodes()), "the launcher"});
   }

@@ -129,7 +129,7 @@ void Gateway::on_connection(net::Connector::Result result) {
     Peer& peer = peers_.at(wanted.mapped().peer);
     peer.reached_at = "";
     peer.next_probe = {};
-  } else if (result.dialled == (why == Why::call_back)) {
+  } else if (result.dialled == (why == Why::call_back)) {  // a node of the peer has asked
     pass_to_node(static_cast<uint32_t>(result.purpose[0]), {std::move(result.fd), true});
   } else if (wanted) {
     net::pass_socket(wanted.mapped().asker.get(), {std::move(result.fd), true});

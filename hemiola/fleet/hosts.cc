@@ -25,6 +25,12 @@ std::string shell_quoted(const std::string& text) {
   return quoted + "'";
 }
 
+std::vector<std::string> local_command(const LaunchOptions& options) {
+  std::vector<std::string> words = {options.program, "join", "-", "--"};
+  words.insert(words.end(), options.command.begin(), options.command.end());
+  return words;
+}
+
 // A host that lacks our working directory or our `hemiola` uses its home and its PATH.
 std::vector<std::string> ssh_command(const LaunchOptions& options, const std::string& host) {
   std::vector<std::string> words;
@@ -70,9 +76,7 @@ Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& to
     setup.listen =
         net::Address{.host = is_local || are_loopback ? host.ip : "0.0.0.0", .port = options.port}
             .text();
-    host.command = {options.program, "join", "-", "--"};
-    host.command.insert(host.command.end(), options.command.begin(), options.command.end());
-    if (!is_local) host.command = ssh_command(options, setup.name);
+    host.command = is_local ? local_command(options) : ssh_command(options, setup.name);
   }
 }
 

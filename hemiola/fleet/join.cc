@@ -74,7 +74,8 @@ int run_bridge(fleet::AgentOptions agent) {
   agent.address = net::Address::parse(setup.listen);
   net::Listener gateway = net::Listener::open(setup.listen);
   net::Listener bridges = net::Listener::open("unix:" + socket);
-  if (std::string skipped; agent.address.host == "0.0.0.0") {
+  if (agent.address.host == "0.0.0.0") {
+    std::string skipped;  // the client's address and port, which precede the server's
     std::istringstream(environment()["SSH_CONNECTION"]) >> skipped >> skipped >> agent.address.host;
   }
   if (::fork() != 0) {

@@ -38,6 +38,13 @@ void require_written(bool ok, const std::string& path) {
     throw DiskError("cannot write " + path + ": " + error_text(error), error);
 }
 
+// The folders that are then empty go too.
+void remove_offered_files(const Offer& offer, const IncomingFiles::Place& place) {
+  for (const Offer::File& file : offer.files) ::unlink((place.folder + "/" + file.name).c_str());
+  std::filesystem::path folder = place.folder;
+  while (folder != place.scratch && ::rmdir(folder.c_str()) == 0) folder = folder.parent_path();
+}
+
 void remove_listed_files(const std::string& folder) try {
   const Manifest old = read_manifest(folder);
   ::unlink(manifest_in(folder).c_str());
@@ -146,14 +153,7 @@ std::optional<Answer> IncomingFiles::on(const Offer& offer) {
   const auto begin = [this] {
     const Place place = choose_(offer_);
     if (place.folder.empty()) return;
-    if (offer_.removes) {
-      for (const Offer::File& file : offer_.files)
-        ::unlink((place.folder + "/" + file.name).c_str());
-      // The folders that are now empty go too.
-      std::filesystem::path folder = place.folder;
-      while (folder != place.scratch && ::rmdir(folder.c_str()) == 0) folder = folder.parent_path();
-      return;
-    }
+    if (offer_.removes) return remove_offered_files(offer_, place);
     staging_ = fmt::format("{}/{}{:x}", place.scratch, kStagingPrefix, random_id());
     make_folders(staging_, disk());
     append({});

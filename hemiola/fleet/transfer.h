@@ -51,7 +51,7 @@ class IncomingFiles {
   struct Place {
     std::string folder;    // empty: they are not wanted
     std::string manifest;  // replaces that of the offer
-    std::string scratch;   // a folder on the same file system
+    std::string scratch;   // `folder` or one above it, on the same file system
     std::function<void()> on_arrival = [] {};
   };
   // It is called for an offer, and again when all bytes are there. It may throw Error.

@@ -23,7 +23,7 @@ class Workspace {
   // Uploads a program's file or folder. `asker` then gets the first error, if any, and is closed.
   void deliver(const std::string& path, net::Fd asker);
   void release_askers();
-  // With `as_leader` it also uploads what the program has added to the folders above.
+  // With `as_leader` it also uploads what the program has added to delivered folders and the run's.
   void on_process_end(bool as_leader);
 
   // The next Offer or Chunk.
