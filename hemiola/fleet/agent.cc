@@ -194,8 +194,7 @@ class Agent {
           problem + (keeps_results ? "; join again from this folder to upload the checkpoint in " +
                                          workspace_->path()
                                    : "")};
-    } else if (leads_ && (overdue > Duration{} || is_leaving_) &&
-               !std::exchange(stops_job_, true)) {
+    } else if (leads_ && overdue > Duration{} && !std::exchange(stops_job_, true)) {
       is_leaving_ = true;
       for_each_process([](NodeProcess& process) { process.interrupt(SIGTERM); });
     } else if (overdue > kLeadersHeadStart && !is_leaving_) {

@@ -242,6 +242,19 @@ def test_a_job_is_not_finished_until_its_results_have_arrived(network, mode):
     fleet.finish(other)
 
 
+def test_a_leader_that_is_preempted_without_the_launcher_does_not_stop_the_others(network, fleet):
+    a, b = map(network.public, "ab")
+    fleet.listen(IMPATIENT)
+    leader, other = fleet.add(a), fleet.add(b)
+    fleet.kill_launcher()
+    leader.terminate()
+    fleet.wait_for_training(b)
+    a.vanish()
+    fleet.listen("--resume", IMPATIENT)
+    fleet.finish(other)
+    assert notes("starts") == ["a", "b"]
+
+
 def test_nodes_are_added_and_removed_at_the_launcher(network, fleet):
     fleet.listen()
     agents = [fleet.add(a := network.public("a")), fleet.add(network.public("b"))]
