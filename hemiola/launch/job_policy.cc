@@ -143,10 +143,10 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
   if (node.is_wanted) node.restart_at = now + delay_after(node.failures);
 
   const bool is_needed = !has_begun_ && p.node < options_.nodes;
-  const bool is_fatal =
-      ending == Ending::failed_after_job || (!options_.survives && ending != Ending::dismissed) ||
-      (is_needed &&
-       (p.is_fault() || reports_job_failure(p) || node.failures >= kMaxLossesBeforeBegin));
+  const bool is_fatal = ending == Ending::failed_after_job ||
+                        (!options_.survives && ending != Ending::dismissed) ||
+                        (is_needed && (!node.is_wanted || p.is_fault() || reports_job_failure(p) ||
+                                       node.failures >= kMaxLossesBeforeBegin));
   has_failed_ = has_failed_ || is_fatal;
   if (is_fatal) blame_.on_job_failed();
   if (is_fatal || (has_begun_ && is_member(p))) {

@@ -94,4 +94,6 @@ def pytorch():
 
 if __name__ == "__main__":
     note("starts", socket.gethostname())
+    while Path("loading").exists():
+        work()
     {mode.__name__: mode for mode in (exact_steps, tables, pytorch)}[sys.argv[1]]()

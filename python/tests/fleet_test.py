@@ -255,6 +255,16 @@ def test_a_leader_that_is_preempted_without_the_launcher_does_not_stop_the_other
     assert notes("starts") == ["a", "b"]
 
 
+def test_nobody_waits_for_a_machine_that_has_left_before_the_job_began(network, fleet):
+    a, b, c = map(network.public, "abc")
+    (b.disk / "loading").touch()
+    fleet.listen("--min-nodes=2", "cluster.join_timeout_s=3600")
+    staying, leaving = fleet.join(a), fleet.join(b)
+    fleet.wait_until(lambda: "b" in notes("starts"))
+    leaving.terminate()
+    fleet.finish(staying, fleet.add(c))
+
+
 def test_nodes_are_added_and_removed_at_the_launcher(network, fleet):
     fleet.listen()
     agents = [fleet.add(a := network.public("a")), fleet.add(network.public("b"))]
