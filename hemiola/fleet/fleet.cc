@@ -150,7 +150,8 @@ void Fleet::end(JobPolicy::Result& result) {
       result.exit_code == kRetryStatus
           ? std::ranges::count(result.failures, ErrorCode::disk_full, &RunFailed::code) == 0
           : result.exit_code == kStoppedEarlyStatus && roster_.has_lost_member();
-  if (lacks_machines && !options_.listen.empty()) result.restart = JobPolicy::Result::Restart::yes;
+  if (!options_.listen.empty() && (roster_.refuse_broken_machines() || lacks_machines))
+    result.restart = JobPolicy::Result::Restart::yes;
 }
 
 void Fleet::close(int exit_code) {
@@ -188,6 +189,10 @@ void Fleet::wait(std::vector<pollfd> fds) {
   }
   roster_.update(steady_now());
   for (const std::string& text : roster_.take_notices()) notice(text);
+  send_dismissals();
+}
+
+void Fleet::send_dismissals() {
   for (const auto& [machine, dismissal] : roster_.take_dismissals()) {
     Connection* connection = connection_of(machine);
     if (!connection) continue;
@@ -197,6 +202,7 @@ void Fleet::wait(std::vector<pollfd> fds) {
 }
 
 void Fleet::send_orders() {
+  send_dismissals();
   if (!roster_.has(roster_.leader())) owes_first_files_ = false;
   roster_.hold_starts(owes_first_files_);
   files_.save(roster_.to_save());
@@ -357,9 +363,11 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
 void Fleet::on_answer(Connection& from, const Answer& answer) {
   if (from.outgoing.empty() || !from.outgoing.front().on_answer(answer)) return;
   if (!answer.error.empty()) {
-    throw Error(
-        fmt::format("cannot send the checkpoint or the data to {}: {}", from.address, answer.error),
-        ErrorCode::unavailable);
+    const std::string problem =
+        fmt::format("cannot send the checkpoint or the data to {}: {}", from.address, answer.error);
+    if (options_.listen.empty()) throw Error(problem, ErrorCode::unavailable);
+    from.is_dismissed = true;
+    return roster_.refuse(from.machine, problem);
   }
   from.outgoing.pop_front();
   if (!from.outgoing.empty()) return from.send(from.outgoing.front().offer());

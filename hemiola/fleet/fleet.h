@@ -57,6 +57,7 @@ class Fleet final : public Machines {
   bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }
   void print_how_to_join() const;
   std::string copy_of_input(size_t index) const;
+  void send_dismissals();
   void send_orders();
   void send_first_files(Connection& to);
   // Returns false if one of `fds` is ready, or the roster may have changed.

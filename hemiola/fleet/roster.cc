@@ -198,6 +198,13 @@ void Roster::admit_if_tested(Machine& machine) {
   }
 }
 
+void Roster::refuse(MachineId machine, const std::string& problem) {
+  if (!has(machine)) return;
+  notices_.push_back(fmt::format("refused {}: {}", status_of(machine).name, problem));
+  dismissals_[machine] = {kFailedStatus, problem + "; the job goes on without this machine"};
+  remove(machine);
+}
+
 void Roster::update(Instant now) {
   now_ = now;
   Instant last_heard = hears_since_;
@@ -299,6 +306,8 @@ bool Roster::can_take_over() const {
 void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes) {
   attempt_ = attempt;
   max_nodes_ = max_nodes;
+  has_run_before_ = has_run_before_ || membership_.nodes() > 0;
+  failed_starts_.clear();
   membership_ = {};
   places_.clear();
   processes_.clear();
@@ -377,6 +386,20 @@ std::vector<ProcessState> Roster::processes() const {
     if (p.state.running && !is_heard(machines_.at(p.machine))) states.back().suspended = true;
   }
   return states;
+}
+
+void Roster::forget(uint32_t node) {
+  const auto entry = processes_.extract(node);
+  if (!entry) return;
+  const Process& p = entry.mapped();
+  if (p.state.is_fault() && !p.state.report.joined)
+    failed_starts_[p.machine] = p.state.end_message();
+}
+
+bool Roster::refuse_broken_machines() {
+  if (!has_run_before_ || membership_.nodes() > 0) return false;
+  for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem);
+  return !failed_starts_.empty();
 }
 
 bool Roster::is_collecting() const {

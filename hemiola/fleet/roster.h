@@ -37,6 +37,7 @@ class Roster {
                  size_t order, Instant now);
   void on_heard(MachineId machine, Instant now);
   void on_proposal(const Proposal& proposal, Instant now);
+  void refuse(MachineId machine, const std::string& problem);
   void update(Instant now);
 
   bool has(MachineId machine) const { return machines_.contains(machine); }
@@ -65,7 +66,7 @@ class Roster {
   // These are as in Machines. start() throws Error if there is no machine for the node.
   void start(StartupMessage startup);
   std::vector<ProcessState> processes() const;
-  void forget(uint32_t node) { processes_.erase(node); }
+  void forget(uint32_t node);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
   std::vector<uint32_t> take_added_nodes();
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
@@ -75,6 +76,9 @@ class Roster {
   bool has_results() const { return has_results_; }
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;
+  // Refuses the machines whose program has kept this attempt from beginning, provided that an
+  // earlier attempt has shown that the job works. Returns whether there were any.
+  bool refuse_broken_machines();
 
  private:
   struct Machine {
@@ -118,6 +122,8 @@ class Roster {
   uint32_t max_nodes_ = 0;
   Membership membership_;
   bool holds_starts_ = false;
+  bool has_run_before_ = false;
+  std::map<MachineId, std::string> failed_starts_;
   // By node. A node keeps its place from one process to the next.
   struct Place {
     MachineId machine = 0;

@@ -94,6 +94,7 @@ def pytorch():
 
 if __name__ == "__main__":
     note("starts", socket.gethostname())
+    assert not Path("broken").exists()
     while Path("loading").exists():
         work()
     {mode.__name__: mode for mode in (exact_steps, tables, pytorch)}[sys.argv[1]]()

@@ -265,6 +265,26 @@ def test_nobody_waits_for_a_machine_that_has_left_before_the_job_began(network, 
     fleet.finish(staying, fleet.add(c))
 
 
+@pytest.mark.parametrize("damage",
+                         ["touch broken", "mkdir runs; mount -t tmpfs -o size=12k x runs"],
+                         ids=["script", "disk"])
+def test_a_machine_that_cannot_resume_the_job_does_not_end_it(network, fleet, damage):
+    a, b, c = map(network.public, "abc")
+    fleet.listen()
+    (first := fleet.add(a)).terminate()
+    assert exit_codes(first) == [STOPPED]
+    b.shell(damage)
+    assert exit_codes(fleet.join(b)) == [1] and "without this machine" in log_of(b)
+    fleet.finish(fleet.add(c))
+    assert has_lost_no_epoch(a, c)
+
+
+def test_a_program_that_has_never_worked_fails_the_job(network, fleet):
+    (a := network.public("a")).shell("touch broken")
+    fleet.listen()
+    assert exit_codes(fleet.join(a), fleet.launcher) == [1, 1]
+
+
 def test_nodes_are_added_and_removed_at_the_launcher(network, fleet):
     fleet.listen()
     agents = [fleet.add(a := network.public("a")), fleet.add(network.public("b"))]
