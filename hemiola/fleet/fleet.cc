@@ -240,6 +240,8 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
       if (chunk) to.send(std::move(*chunk));
       has_more = has_more || chunk;
     }
+    while (!to.relayed.empty() && !to.channel.is_congested())
+      to.channel.send(encode_message(to.relayed.pop()));
     to.channel.watch(fds);
   }
   hosts_.serve(connector_, steady_now());

@@ -7,6 +7,7 @@
 #include "hemiola/fleet/hosts.h"
 #include "hemiola/fleet/launcher_files.h"
 #include "hemiola/fleet/output.h"
+#include "hemiola/fleet/relay_stream.h"
 #include "hemiola/fleet/roster.h"
 #include "hemiola/launch/machines.h"
 #include "hemiola/net/channel.h"
@@ -43,6 +44,7 @@ class Fleet final : public Machines {
   struct Connection {
     Connection(net::Connector::Result result, const Fleet& fleet, Instant now);
     void send(Message message) { channel.send(encode_message(std::move(message))); }
+    void send(Segment segment) { relayed.push(std::move(segment)); }
 
     const uint64_t id;
     const std::string address;
@@ -52,6 +54,7 @@ class Fleet final : public Machines {
     std::string orders;  // the last that were sent
     IncomingFiles incoming;
     std::deque<OutgoingFiles> outgoing;
+    RelayQueue relayed;
   };
 
   bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }

@@ -42,4 +42,19 @@ void RelayStream::rewind() {
   owes_ack_ = true;
 }
 
+void RelayQueue::push(Segment segment) {
+  auto& segments = streams_[segment.ticket];
+  segments.push_back(std::move(segment));
+}
+
+Segment RelayQueue::pop() {
+  auto next = streams_.upper_bound(last_ticket_);
+  if (next == streams_.end()) next = streams_.begin();
+  Segment segment = std::move(next->second.front());
+  next->second.pop_front();
+  if (next->second.empty()) streams_.erase(next);
+  last_ticket_ = segment.ticket;
+  return segment;
+}
+
 }  // namespace hemiola::fleet

@@ -5,6 +5,8 @@
 // nodes see the loss of the relay as a delay, and a closed link still means that a node closed it.
 #pragma once
 
+#include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -48,6 +50,19 @@ class RelayStream {
   uint64_t consumed_ = 0;  // the offset of output_
   std::string output_;
   bool has_peer_ended_ = false, owes_ack_ = true;
+};
+
+// The segments that wait at the launcher for one machine. The streams take turns: behind the
+// windows of the others, a link would be silent for so long that its node seems lost.
+class RelayQueue {
+ public:
+  void push(Segment segment);
+  bool empty() const { return streams_.empty(); }
+  Segment pop();  // REQUIRES: !empty()
+
+ private:
+  std::map<uint64_t, std::deque<Segment>> streams_;  // by ticket; none is empty
+  uint64_t last_ticket_ = 0;
 };
 
 }  // namespace hemiola::fleet

@@ -120,5 +120,14 @@ TEST(RelayStream, A_peer_cannot_exceed_the_window) {
   EXPECT_EQ(stream.output(), "abc");
 }
 
+TEST(RelayQueue, Streams_take_turns_and_each_keeps_its_order) {
+  RelayQueue queue;
+  for (const char* bytes : {"a", "b", "c", "d"}) queue.push({.ticket = 1, .bytes = bytes});
+  for (const char* bytes : {"X", "Y"}) queue.push({.ticket = 2, .bytes = bytes});
+  std::string sent;
+  while (!queue.empty()) sent += queue.pop().bytes;
+  EXPECT_EQ(sent, "aXbYcd");
+}
+
 }  // namespace
 }  // namespace hemiola::fleet
