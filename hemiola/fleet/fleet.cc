@@ -150,6 +150,7 @@ void Fleet::end(JobPolicy::Result& result) {
       result.exit_code == kRetryStatus
           ? std::ranges::count(result.failures, ErrorCode::disk_full, &RunFailed::code) == 0
           : result.exit_code == kStoppedEarlyStatus && roster_.has_lost_member();
+  result.was_false_start = config_.survives() && roster_.has_lost_first_node();
   if (!options_.listen.empty() && (roster_.refuse_broken_machines() || lacks_machines))
     result.restart = JobPolicy::Result::Restart::yes;
 }

@@ -76,6 +76,10 @@ class Roster {
   bool has_results() const { return has_results_; }
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;
+  // Likewise for the first processes, if they have not come as far as a membership.
+  bool has_lost_first_node() const {
+    return membership_.nodes() == 0 && places_.size() < common_.nodes;
+  }
   // Refuses the machines whose program has kept this attempt from beginning, provided that an
   // earlier attempt has shown that the job works. Returns whether there were any.
   bool refuse_broken_machines();

@@ -287,6 +287,10 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
       supervisor.print_exit_table();
       return result.exit_code;
     }
+    if (result.was_false_start) {
+      print_notice("a machine has gone before the job could begin");
+      continue;
+    }
     for (const RunFailed& failure : result.failures) print_notice(failure.text);
     print_notice("the running nodes no longer have the whole model");
     if (!job.history.allows_restart(has_advanced)) {

@@ -259,9 +259,12 @@ def test_nobody_waits_for_a_machine_that_has_left_before_the_job_began(network, 
     a, b, c = map(network.public, "abc")
     (b.disk / "loading").touch()
     fleet.listen("--min-nodes=2", "cluster.join_timeout_s=3600")
-    staying, leaving = fleet.join(a), fleet.join(b)
-    fleet.wait_until(lambda: "b" in notes("starts"))
-    leaving.terminate()
+    staying = fleet.join(a)
+    for starts in range(3):  # so many losses of the model would end the job
+        leaving = fleet.join(b)
+        fleet.wait_until(lambda starts=starts: notes("starts").count("b") > starts)
+        leaving.terminate()
+        assert exit_codes(leaving) == [STOPPED]
     fleet.finish(staying, fleet.add(c))
 
 
