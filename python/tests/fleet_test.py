@@ -288,6 +288,19 @@ def test_a_program_that_has_never_worked_fails_the_job(network, fleet):
     assert exit_codes(fleet.join(a), fleet.launcher) == [1, 1]
 
 
+def test_a_leader_with_a_full_disk_waits_for_space(network, fleet):
+    a, b = map(network.public, "ab")
+    a.shell("mkdir runs; mount -t tmpfs -o size=32k x runs")  # too small to reserve space
+    fleet.listen()
+    agents = [fleet.add(a), fleet.add(b)]
+    a.shell("cat /dev/zero > runs/filler || true")
+    Path("finish").touch()
+    fleet.wait_until(lambda: "for disk space" in log_of(a) or "was deleted" in log_of(a))
+    a.shell("mount -o remount,size=10m runs")
+    fleet.finish(*agents)
+    assert "was deleted" not in log_of(a)
+
+
 def test_nodes_are_added_and_removed_at_the_launcher(network, fleet):
     fleet.listen()
     agents = [fleet.add(a := network.public("a")), fleet.add(network.public("b"))]

@@ -42,9 +42,16 @@ bool wait_for_checkpoint(WorkerGeneration& generation) {
 
 bool make_room_on_disk(WorkerGeneration& generation) {
   wait_for_checkpoint(generation);
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  // Another node's part may arrive after a checkpoint has failed. Deleting such a remnant is no
+  // reason to try again, because each attempt would leave the next.
+  if (checkpoints && generation.is_leader()) {
+    for (const CheckpointPlace& place : checkpoints_in(checkpoints->folder())) {
+      if (!has_manifest(place.path)) remove_checkpoint(place.path, disk());
+    }
+  }
   RunReport* report = generation.report();
   if (generation.any(report && report->release_reserved_space())) return true;
-  const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
   const std::string removed =
       generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
