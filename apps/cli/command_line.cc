@@ -82,7 +82,8 @@ void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
                  "address of node 0, if no launcher provides it (cluster.rendezvous)")
       ->type_name("tcp:HOST:PORT");
   app.add_option("--min-nodes", raw.min_nodes,
-                 "end the job if fewer nodes remain (cluster.min_nodes; default: 1)")
+                 "end the job, or with --listen wait, if fewer nodes remain (cluster.min_nodes; "
+                 "default: 1)")
       ->type_name("N");
   app.add_option("--max-nodes", raw.max_nodes,
                  "limit for nodes that join later (cluster.max_nodes; default: --nodes, or 32 with "
@@ -543,6 +544,11 @@ std::optional<EarlyExit> check_target(Command& command) {
   if (job.empty() && command.config.folder.empty()) {
     return EarlyExit{2,
                      "hemiola: name the job's file or its name, or the run's folder with --out\n"};
+  }
+  const auto is_no_setting = [](const std::string& word) { return word.find('=') == word.npos; };
+  if (command.verb == Verb::join && std::ranges::any_of(command.overrides, is_no_setting)) {
+    return EarlyExit{2, "hemiola: the launcher's address needs its port, as in `hemiola join " +
+                            job + ":7070`\n"};
   }
   std::error_code ignored;
   if (!job.ends_with(".toml") && !std::filesystem::is_regular_file(job, ignored)) {

@@ -205,9 +205,6 @@ int join_manually(const Job& job, const Command& command) {
 }  // namespace
 
 int train_command(JobText text, const Command& command, const FileJob* file) {
-  if (!command.launching.listen.empty() && text.last("cluster.max_nodes").empty()) {
-    text.set(fmt::format("cluster.max_nodes={}", kMaxNodesWhenListening));
-  }
   const auto launched = command.launching.has_fleet() ? std::nullopt : external_launcher(text);
   if (launched) text.set("cluster.nodes=" + std::to_string(launched->size));
   const Job job = make_job(text);

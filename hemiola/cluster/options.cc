@@ -102,7 +102,8 @@ void declare(Settings& s, ClusterOptions& o) {
         "their initial values, or if an exact table then has wrong counts")
       .only(if_fault_tolerant);
   s.add("cluster.max_nodes", o.max_nodes,
-        "maximum number of nodes at a time, including those that join later; 0: cluster.nodes")
+        "maximum number of nodes at a time, including those that join later; 0: cluster.nodes, or "
+        "32 with --listen")
       .from(0, 4096)
       .only(if_fault_tolerant);
 }

@@ -16,6 +16,7 @@
 #include "hemiola/fleet/workspace.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/launch/this_process.h"
+#include "hemiola/launch/user_command.h"
 #include "hemiola/net/membership/membership_server.h"
 
 namespace hemiola::fleet {
@@ -97,6 +98,20 @@ class Agent {
         encode_message(Printed{.errors = fmt::format("hemiola: {}: {}\n", options_.name, text)}));
   }
 
+  // It is no error, because the difference may be harmless, such as the number of loader threads.
+  void warn_of_other_command(const Welcome& welcome) {
+    const uint64_t script = hash_of_script(options_.command);
+    const bool is_edited =
+        script != 0 && welcome.hash_of_script != 0 && script != welcome.hash_of_script;
+    if (!is_edited && hash_of_arguments(options_.command) == welcome.hash_of_arguments) return;
+    const std::string text = fmt::format(
+        "warning: this machine has {} than the launcher, and trains with its own; that may change "
+        "the result",
+        is_edited ? "another version of the script" : "other arguments");
+    print_notice(text);
+    tell_launcher(text);
+  }
+
   void on(const Welcome& welcome) {
     if (workspace_ && welcome.run_id != welcome_.run_id) {
       if (std::exchange(other_run_, welcome.run_id) != welcome.run_id) {
@@ -112,6 +127,7 @@ class Agent {
                         "python train.py`"
                       : "the job trains a built-in model; write only `hemiola join ADDRESS`");
     }
+    if (welcome.needs_command && welcome.mark != welcome_.mark) warn_of_other_command(welcome);
     welcome_ = welcome;
     if (!workspace_) workspace_.emplace(welcome, id_);
     workspace_->on_new_channel();
@@ -225,6 +241,8 @@ class Agent {
     if (!children_.contains(orders.instance)) {
       if (orders.startup.empty() || is_leaving_) return;
       start(children_[orders.instance], orders);
+      if (const auto& state = children_[orders.instance].state; state.running)
+        print_notice(fmt::format("started node {}", state.node));
     }
     Child& child = children_.at(orders.instance);
     const Orders::Process before = std::exchange(child.obeyed, orders);

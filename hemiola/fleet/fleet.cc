@@ -9,6 +9,7 @@
 #include "hemiola/io/untrusted.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/launch/this_process.h"
+#include "hemiola/launch/user_command.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -40,8 +41,14 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       files_(flags.run_folder),
       given_token_(take_token(config.connections.secret_file)),
       token_(given_token_.empty() ? read_secret_file(files_.token_file()) : given_token_),
-      welcome_{flags.run_id,  flags.run_folder,        std::filesystem::current_path(),
-               files_.mark(), config.cluster.patience, !options.command.empty()},
+      welcome_{flags.run_id,
+               flags.run_folder,
+               std::filesystem::current_path(),
+               files_.mark(),
+               config.cluster.patience,
+               !options.command.empty(),
+               hash_of_arguments(options.command),
+               hash_of_script(options.command)},
       address_(listening_address(options.listen)),
       connector_(
           token_, kLauncherName,
@@ -72,7 +79,10 @@ void Fleet::print_how_to_join() const {
                   given_token_.empty() ? files_.token_file()
                   : file.empty()       ? "HEMIOLA_TOKEN"
                                        : file,
-                  address.text().substr(4), fmt::join(options_.command, " ")));
+                  address.text().substr(4), shell_words(options_.command)));
+  if (net::resolve(address_).front().is_local())
+    print_notice(address_.host +
+                 " is a loopback address here; for other machines, give --listen only a port");
 }
 
 void Fleet::notice(const std::string& text) {
@@ -140,6 +150,12 @@ void Fleet::end(JobPolicy::Result& result) {
   owes_first_files_ = false;
   const bool has_succeeded =
       result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
+  if (result.exit_code == kDoneStatus && !refusal_.empty()) {
+    result = {kFailedStatus,
+              {{ErrorCode::invalid_input,
+                "a result is missing: " + refusal_ + "; correct that, and --resume"}}};
+    return;
+  }
   if (has_succeeded && !roster_.has_results()) {
     result = {
         kRetryStatus,
@@ -156,9 +172,12 @@ void Fleet::end(JobPolicy::Result& result) {
 }
 
 void Fleet::close(int exit_code) {
-  if (awaits_takeover()) {  // a dismissal would kill them before they have saved
+  const auto is_started = [](const ProcessState& p) { return p.running && p.pid != 0; };
+  if (awaits_takeover() ||
+      std::ranges::any_of(roster_.processes(),
+                          is_started)) {  // a dismissal would kill them before they have saved
     return notice(
-        "the nodes of the previous launcher were not stopped; continue with --resume, or they save "
+        "the nodes were not stopped; continue with --resume, or they save "
         "and stop after cluster.patience_s");
   }
   const char* how = exit_code == kDoneStatus           ? "finished"
@@ -179,6 +198,8 @@ void Fleet::close(int exit_code) {
   }
   files_.close(exit_code == kDoneStatus);
   for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->drain();
+  if (const std::string files = welcome_.run_folder + "/files"; is_there(files))
+    print_notice("what the program has saved on other machines is in " + files);
 }
 
 // ---- The event loop
@@ -354,6 +375,7 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
   to.send(*answer);
   if (answer->wants_chunks) return;
   if (!answer->error.empty()) notice("cannot store a result: " + answer->error);
+  if (!answer->error.empty() && !answer->may_retry) refusal_ = answer->error;
   disk_fails_since_ =
       answer->may_retry ? std::optional(disk_fails_since_.value_or(now)) : std::nullopt;
   if (disk_fails_since_ && now - *disk_fails_since_ > config_.cluster.patience &&

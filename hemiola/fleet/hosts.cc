@@ -12,18 +12,13 @@
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/launch/this_process.h"
+#include "hemiola/launch/user_command.h"
 #include "hemiola/net/hmac.h"
 
 namespace hemiola::fleet {
 namespace {
 
 constexpr uint32_t kTriesOfHost = 3;
-
-std::string shell_quoted(const std::string& text) {
-  std::string quoted = "'";
-  for (const char c : text) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return quoted + "'";
-}
 
 std::vector<std::string> local_command(const LaunchOptions& options) {
   std::vector<std::string> words = {options.program, "join", "-", "--"};
@@ -40,8 +35,8 @@ std::vector<std::string> ssh_command(const LaunchOptions& options, const std::st
   words.push_back(
       fmt::format(R"(exec sh -c 'cd "$0" 2>/dev/null; p=$1; shift; [ -x "$p" ] || p=hemiola; )"
                   R"(exec "$p" join - -- "$@"' {} {})",
-                  shell_quoted(std::filesystem::current_path()), shell_quoted(options.program)));
-  for (const std::string& word : options.command) words.back() += " " + shell_quoted(word);
+                  shell_words({std::filesystem::current_path(), options.program}),
+                  shell_words(options.command)));
   return words;
 }
 

@@ -90,6 +90,7 @@ int run_bridge(fleet::AgentOptions agent) {
 }
 
 net::Address typed_address(const std::string& text, const char* what) try {
+  if (text.find('/') != text.npos) throw Error("it is a URL");
   return net::Address::parse(text.starts_with("tcp:") ? text : "tcp:" + text);
 } catch (const Error&) {
   throw Error("`" + text + "` is not valid as " + what + "; write HOST:PORT");

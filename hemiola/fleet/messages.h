@@ -25,8 +25,10 @@ struct Welcome {
   std::string mark;  // see sees_launcher_files()
   Duration patience;
   bool needs_command = false;  // the job is no built-in model
+  uint64_t hash_of_arguments = 0, hash_of_script = 0;
   auto fields() {
-    return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command);
+    return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command,
+                    hash_of_arguments, hash_of_script);
   }
 };
 

@@ -15,7 +15,7 @@ namespace hemiola::fleet {
 bool is_reserved(const std::string& name) {
   const std::string first = name.substr(0, name.find('/'));
   return first.starts_with('.') || first == "checkpoints" || first == "model" || first == "lock" ||
-         first == "launcher" || first == "job.toml";
+         first == "launcher" || first == "job.toml" || first == "checkpoint-host";
 }
 
 Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of)
@@ -45,9 +45,9 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
     if (is_reserved(name))
       throw Error("Hemiola uses the name " + replace_control_characters(name) +
                   " in the run's folder; choose another");
-    if (offer.version != 0 && file_version(offer.source) == offer.version &&
-        folder.string().starts_with("files"))
-      return {};
+    // An earlier copy must not become outdated.
+    const bool is_visible = offer.version != 0 && file_version(offer.source) == offer.version;
+    if (is_visible && name.starts_with("files/") && !is_there(run_ + "/" + name)) return {};
   }
   require_inside(run_, offer);
   if (sender == Role::other || (sender == Role::earlier_leader && is_there(run_ + "/" + name)))

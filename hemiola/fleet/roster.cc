@@ -232,9 +232,12 @@ void Roster::update(Instant now) {
   has_waited_ = last_heard - hears_since_ >= silence_limit_;
 
   for (auto& [node, p] : processes_) {
-    const bool is_held = holds_starts_ && (p.orders.kill || p.orders.signal != 0);
-    if (!p.state.running || !(is_held || (p.orders.kill && !is_heard(machines_.at(p.machine)))))
-      continue;
+    if (!p.state.running || (!p.orders.kill && p.orders.signal == 0)) continue;
+    // The order will not reach it. A stop waits longer than a kill, because it would save.
+    const Machine& machine = machines_.at(p.machine);
+    const bool is_away =
+        !is_heard(machine) && (p.orders.kill || now - machine.last_heard >= silence_limit_);
+    if (!holds_starts_ && !is_away) continue;
     end_unseen(p.state);
     p.state.killed_by_supervisor = true;
   }

@@ -39,7 +39,8 @@ net::Fd private_folder(const std::string& path) {
 std::string checked_secret(std::string secret, const std::string& source) {
   while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();
   if (secret.size() < 16) {
-    throw Error("the secret in " + source + " is shorter than 16 characters; make one with " +
+    throw Error("the secret in " + source +
+                " is shorter than 16 characters; copy that of the job, or make one with " +
                 "`openssl rand -hex 32`");
   }
   return secret;
@@ -56,11 +57,10 @@ std::string random_secret() {
 std::string read_secret_file(const std::string& file) {
   struct stat info {};
   if (::stat(file.c_str(), &info) != 0) {
-    throw Error("cannot open the `cluster.secret_file` " + file + ": " + errno_text(errno));
+    throw Error("cannot open the secret file " + file + ": " + errno_text(errno));
   }
   if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    throw Error("other users can access the `cluster.secret_file` " + file +
-                "; run chmod 600 on it");
+    throw Error("other users can access the secret file " + file + "; run chmod 600 on it");
   }
   return checked_secret(text_in(file), file);
 }

@@ -292,7 +292,8 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
       continue;
     }
     for (const RunFailed& failure : result.failures) print_notice(failure.text);
-    print_notice("the running nodes no longer have the whole model");
+    if (result.exit_code != kStoppedEarlyStatus)
+      print_notice("the running nodes no longer have the whole model");
     if (!job.history.allows_restart(has_advanced)) {
       job.listener(RunFailed{
           result.exit_code == kRetryStatus ? ErrorCode::state_lost : ErrorCode::job_failed,

@@ -15,13 +15,10 @@
 namespace hemiola {
 namespace {
 
-Config config_for_command(const LaunchOptions& options, Config config) {
-  const std::vector<std::string>& command = options.command;
+Config config_for_command(const std::vector<std::string>& command, Config config) {
   if (config.frontend || command.empty()) return config;
   if (config.name.empty()) config.name = job_name_of(command);
   std::vector<std::string> settings;  // later settings override earlier ones
-  if (!options.listen.empty())
-    settings.push_back("cluster.max_nodes=" + std::to_string(kMaxNodesWhenListening));
   for (const NamedSetting& setting : settings_from_environment(environment())) {
     settings.push_back(setting.key + "=" + setting.text);
   }
@@ -45,6 +42,14 @@ void check_settings_of_fleet(const EngineConfig& config) {
                     "add machines with `hemiola join ADDRESS`",
                     key));
   }
+}
+
+// The default is modest, because the rows of `exact` tables grow with it.
+void make_room_for_joiners(ClusterOptions& cluster) {
+  if (!cluster.survives_failures)
+    throw Error("no machine can join a job with cluster.on_loss=end; leave out that or --listen");
+  if (cluster.max_nodes == 0) cluster.max_nodes = std::max({32u, cluster.nodes, cluster.min_nodes});
+  if (cluster.min_nodes > cluster.max_nodes) throw Error("--min-nodes must not exceed --max-nodes");
 }
 
 void warn_of_orphaned_nodes(const runtime::NodeSetup& setup) {
@@ -77,7 +82,8 @@ std::unique_ptr<Machines> machines_for(const runtime::NodeSetup& setup,
 }  // namespace
 
 int launch(const Config& config, const LaunchOptions& options) {
-  runtime::NodeSetup setup = runtime::setup_of(config_for_command(options, config));
+  runtime::NodeSetup setup = runtime::setup_of(config_for_command(options.command, config));
+  if (!options.listen.empty()) make_room_for_joiners(setup.settings.config().cluster);
   setup.leads_fleet = options.has_fleet();
   if (setup.leads_fleet) {
     check_settings_of_fleet(setup.engine());

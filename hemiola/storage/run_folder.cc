@@ -291,6 +291,7 @@ void RunFolder::remove(const std::string& folder) {
     fs::remove(file, error);
     if (error) throw Error("cannot delete " + file + ": " + error.message());
   }
+  fs::remove_all(fleet_folder_in(folder), error);
   for (const char* name : {"/model", "/export"}) fs::remove(folder + name, error);  // if empty
 }
 
@@ -300,7 +301,7 @@ bool has_run(const std::string& folder) {
   std::error_code error;
   const auto epochs = fs::file_size(folder + "/metrics.jsonl", error);
   return (!error && epochs > 0) || is_there(folder + "/summary.json") || has_model(folder) ||
-         has_checkpoint(folder);
+         has_checkpoint(folder) || is_there(fleet_folder_in(folder) + "/attempt");
 }
 
 bool is_alive(const std::string& folder) {

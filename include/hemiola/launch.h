@@ -43,9 +43,6 @@ struct LaunchOptions {
 
 inline constexpr const char* kCopiedInput = "the launcher's copy";
 
-// The default of cluster.max_nodes with --listen. Rows of `exact` tables grow with it.
-inline constexpr uint32_t kMaxNodesWhenListening = 32;
-
 // Runs one process per node until all have ended, and returns the job's exit code. Unless the
 // setting cluster.on_loss is "end", it restarts the nodes that fail after the job has begun.
 // If no node is left, it resumes the job from its newest checkpoint.

@@ -150,7 +150,54 @@ def test_strangers_get_nothing_and_keep_nobody_out(network, fleet):
     assert fleet.finish(first, second)["nodes_lost"] == 0
 
 
+def test_a_machine_with_other_arguments_causes_a_warning_on_both_sides(network, fleet):
+    fleet.listen()
+    fleet.add(a := network.public("a"))
+    other = Fleet(fleet.home, "tables")
+    other.join(b := network.public("b"), token=fleet.token)
+    fleet.wait_until(lambda: "other arguments" in log_of(fleet.home))
+    assert "other arguments" in log_of(b) and "other arguments" not in log_of(a)
+
+
 # ---- Results and resumes
+
+def test_a_result_that_cannot_be_stored_fails_the_job_and_stays_on_its_machine(network):
+    fleet = Fleet(network.public("launcher"), "tables")
+    fleet.listen()
+    agent = fleet.add(a := network.public("a"))
+    (fleet.run / "model").symlink_to("elsewhere")
+    Path("finish").touch()
+    assert exit_codes(fleet.launcher, agent) == [1, 1]
+    assert list(a.disk.rglob("model/manifest.json"))
+
+
+def test_a_launcher_is_restarted_before_the_run_has_any_result(network, fleet):
+    (a := network.public("a")).shell("touch loading")
+    fleet.listen()
+    agent = fleet.join(a)
+    fleet.wait_until(lambda: notes("starts"))
+    fleet.kill_launcher()
+    fleet.listen("--resume")
+    a.shell("rm loading")
+    fleet.finish(agent)
+    assert notes("starts") == ["a"]
+
+
+def test_a_stop_does_not_wait_for_ever_for_machines_that_have_vanished(network, fleet):
+    fleet.listen(IMPATIENT)
+    fleet.add(a := network.public("a"))
+    a.vanish()
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [RETRY]
+
+
+def test_the_launchers_own_node_replaces_an_uploaded_file(network, fleet):
+    fleet.launch(f"--listen={PORT}")
+    fleet.wait_for_training(fleet.home)
+    (fleet.run / "files").mkdir()
+    (fleet.run / "files/model.safetensors").write_text("from before a resume")
+    fleet.finish()
+
 
 @pytest.mark.parametrize("mode, folder", [("tables", "run"), ("exact_steps", "elsewhere")])
 def test_a_stopped_job_resumes_on_new_machines(network, mode, folder):

@@ -63,7 +63,8 @@ class RunFolder {
 // Where the launcher of a job on several machines keeps its own files, in a run's folder.
 std::string fleet_folder_in(const std::string& folder);
 
-// Whether the folder has results of a run: metrics, summary.json, a model or a checkpoint.
+// Whether the folder has results of a run: metrics, summary.json, a model or a checkpoint. The
+// nodes of a killed launcher count too.
 bool has_run(const std::string& folder);
 // Whether a process on any machine that sees the folder is working on the run.
 bool is_alive(const std::string& folder);
