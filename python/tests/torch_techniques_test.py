@@ -116,3 +116,10 @@ def test_a_resumed_run_with_muon_matches_a_plain_loop(precision, backend):
                     ours.backward(x)
                 ours.update()
     torch.testing.assert_close(ours.model.state_dict(), plain.model.state_dict(), atol=1e-6, rtol=0)
+
+
+def test_a_scheduler_that_join_is_not_given_causes_a_warning():
+    model = torch.nn.Linear(2, 1)
+    scheduler = torch.optim.lr_scheduler.StepLR(torch.optim.SGD(model.parameters()), 1)
+    with pytest.warns(UserWarning, match="StepLR"), hemiola.torch.join(model, scheduler.optimizer):
+        pass

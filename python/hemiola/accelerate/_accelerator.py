@@ -1,7 +1,5 @@
 """Accelerate as in a single process, except for the training data, backward() and the output."""
 
-import gc
-import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, NoReturn
@@ -9,7 +7,6 @@ from typing import Any, NoReturn
 import accelerate
 import torch
 from accelerate.utils import recursively_apply
-from torch.optim.lr_scheduler import LRScheduler
 
 from .. import torch as hemiola_torch
 from .._base.arrays import whole_number
@@ -19,7 +16,7 @@ from .._frameworks.collectives import NotShareable
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.step_loop import check_no_embeddings, check_train_loader
 from .._runtime.epochs import Epochs
-from ..torch._refusals import NO_SHARDING
+from ..torch._refusals import NO_SHARDING, warn_of_missing_schedulers
 from ._output import SingleWriter
 from ._training import Training
 
@@ -176,7 +173,8 @@ class Accelerator(SingleWriter):
         check_no_embeddings(model)
         state = [*(prepared.scheduler for prepared in self._schedulers), self.scaler,
                  *self._custom_objects]
-        _warn_of_missing_schedulers(self._optimizers, state)
+        warn_of_missing_schedulers(self._optimizers, state,
+                                   "accelerator.register_for_checkpointing()", stacklevel=4)
         self.run = join_with_launcher(model, [prepared.optimizer for prepared in self._optimizers],
                                       state, **self._join_options)
         seed = self.dataloader_config.data_seed
@@ -192,19 +190,6 @@ class Accelerator(SingleWriter):
         if self._training:
             raise Error(f"a node that joins would miss the state of {what} that is added now; "
                         "prepare or register it before accelerator.epochs()")
-
-
-def _warn_of_missing_schedulers(optimizers: list[Any], state: list[Any]) -> None:
-    """Scripts often leave a scheduler that steps once in an epoch out of prepare()."""
-    for prepared in optimizers:
-        forms = (prepared, prepared.optimizer)
-        if any(getattr(thing, "optimizer", None) in forms for thing in state):
-            continue
-        for thing in gc.get_objects():  # an optimizer does not know its schedulers
-            if issubclass(type(thing), LRScheduler) and getattr(thing, "optimizer", None) in forms:
-                warnings.warn(f"the scheduler ({type(thing).__name__}) would start anew in a "
-                              "process that joins or resumes; pass it to "
-                              "accelerator.register_for_checkpointing()", stacklevel=4)
 
 
 class _TrainingLoader:

@@ -9,7 +9,8 @@ from .._core import Error
 from ._devices.choice import device_of, make_current
 from ._embeddings.modules import embeddings_in
 from ._exact_run import ExactRun
-from ._refusals import check_model, check_objects, check_optimizers, state_objects
+from ._refusals import (check_model, check_objects, check_optimizers, state_objects,
+                        warn_of_missing_schedulers)
 from ._run import Run
 from ._table_steps.run import TableRun
 
@@ -61,6 +62,8 @@ def join(model: torch.nn.Module,
     check_model(model)
     check_optimizers(optimizers)
     check_objects(objects)
+    if not state:  # any other object might hold the scheduler
+        warn_of_missing_schedulers(optimizers, [], "join(state=[...])", stacklevel=3)
     make_current(device_of(model))
 
     embeddings = embeddings_in(model)

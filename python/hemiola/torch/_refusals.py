@@ -3,6 +3,8 @@
 Classes are recognised by their names, because importing them would take seconds.
 """
 
+import gc
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -101,3 +103,17 @@ def check_at_least(least: int, **arguments: Any) -> None:
     for name, value in arguments.items():
         if not hasattr(value, "__index__") or value < least:
             raise Error(f"{name} is {value!r}, but must be a whole number of {least} or more")
+
+
+def warn_of_missing_schedulers(optimizers: Sequence[Any], objects: Sequence[Any], where: str,
+                               stacklevel: int) -> None:
+    for optimizer in optimizers:
+        forms = (optimizer, getattr(optimizer, "optimizer", optimizer))  # Accelerate wraps them
+        if any(getattr(thing, "optimizer", None) in forms for thing in objects):
+            continue
+        for thing in gc.get_objects():  # an optimizer does not know its schedulers
+            if (issubclass(type(thing), torch.optim.lr_scheduler.LRScheduler)
+                    and getattr(thing, "optimizer", None) in forms):
+                warnings.warn(f"the scheduler ({type(thing).__name__}) would start anew in a "
+                              f"process that joins or resumes; pass it to {where}",
+                              stacklevel=stacklevel)
