@@ -181,6 +181,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   text += human_seconds(s.seconds) + (s.simulated ? " of virtual time" : "");
   text += fmt::format(", {} node{} x {} worker{}", s.nodes, s.nodes == 1 ? "" : "s",
                       s.workers / s.nodes, s.workers == s.nodes ? "" : "s");
+  if (s.totals.history.joined > 0) text += " at the start";
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("rotate"));
