@@ -12,14 +12,8 @@
 #include "hemiola/launch/secret.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/net/hmac.h"
-#include "hemiola/storage/run_folder.h"
 
 namespace hemiola::fleet {
-
-bool has_open_attempt(const std::string& run_folder) {
-  const std::string folder = fleet_folder_in(run_folder);
-  return was_made_here(folder) && is_there(folder + "/attempt");
-}
 
 bool has_launcher(const std::string& run_folder) {
   return has_open_attempt(run_folder) && !try_to_lock(fleet_folder_in(run_folder) + "/lock");

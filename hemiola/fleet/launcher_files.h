@@ -5,11 +5,10 @@
 
 #include "hemiola/fleet/messages.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/storage/run_folder.h"
 
 namespace hemiola::fleet {
 
-// Whether the run's last launcher is running, or was killed. Its nodes may then be running too.
-bool has_open_attempt(const std::string& run_folder);
 bool has_launcher(const std::string& run_folder);
 // Whether this path leads to the folder of the launcher with this mark, and not to a copy of it.
 bool sees_launcher_files(const std::string& run_folder, const std::string& mark);

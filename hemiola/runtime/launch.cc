@@ -54,7 +54,7 @@ void make_room_for_joiners(ClusterOptions& cluster) {
 
 void warn_of_orphaned_nodes(const runtime::NodeSetup& setup) {
   const auto runs = runs_in("runs/" + setup.settings.name());
-  if (setup.config.resume || runs.empty() || !fleet::has_open_attempt(runs[0]) ||
+  if (setup.config.resume || runs.empty() || !has_open_attempt(runs[0]) ||
       fleet::has_launcher(runs[0]))
     return;
   setup.events->log(Level::warning, "the launcher of " + runs[0] +

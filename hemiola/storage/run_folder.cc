@@ -297,11 +297,15 @@ void RunFolder::remove(const std::string& folder) {
 
 std::string fleet_folder_in(const std::string& folder) { return folder + "/.fleet"; }
 
+bool has_open_attempt(const std::string& folder) {
+  return was_made_here(fleet_folder_in(folder)) && is_there(fleet_folder_in(folder) + "/attempt");
+}
+
 bool has_run(const std::string& folder) {
   std::error_code error;
   const auto epochs = fs::file_size(folder + "/metrics.jsonl", error);
   return (!error && epochs > 0) || is_there(folder + "/summary.json") || has_model(folder) ||
-         has_checkpoint(folder) || is_there(fleet_folder_in(folder) + "/attempt");
+         has_checkpoint(folder) || has_open_attempt(folder);
 }
 
 bool is_alive(const std::string& folder) {

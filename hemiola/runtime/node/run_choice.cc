@@ -4,7 +4,6 @@
 
 #include <filesystem>
 
-#include "hemiola/fleet/launcher_files.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/launch/run_identity.h"
@@ -17,9 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-bool can_resume(const std::string& run) {
-  return has_checkpoint(run) || fleet::has_open_attempt(run);
-}
+bool can_resume(const std::string& run) { return has_checkpoint(run) || has_open_attempt(run); }
 
 // An empty `requested` (Config::resume) means this job's own run in the folder `runs`.
 std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
@@ -76,7 +73,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   const bool continues =
       resume && has_run(from) && (!has_folder || fs::equivalent(from, flags.run_folder, error));
   // The nodes of a killed launcher may still hold the folder, and need no checkpoint.
-  const bool takes_over = continues && setup.leads_fleet && fleet::has_open_attempt(from);
+  const bool takes_over = continues && setup.leads_fleet && has_open_attempt(from);
   RunFolder folder = takes_over   ? RunFolder::join(from, run_id_in(text_in(from + "/lock"), from))
                      : continues  ? RunFolder::resume(from)
                      : has_folder ? RunFolder::begin(flags.run_folder)
@@ -84,7 +81,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   flags.run_folder = folder.path();
   flags.run_id = folder.run_id();
   if (continues) require_same_checkpoint_folder(setup);
-  if (continues && fleet::has_open_attempt(from) && !has_checkpoint(from)) return folder;
+  if (continues && has_open_attempt(from) && !has_checkpoint(from)) return folder;
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
 }
