@@ -85,7 +85,7 @@ def test_a_resumed_run_with_tables_does_not_repeat_finished_blocks(hemiola, node
 def test_a_resumed_gossip_run_does_not_repeat_finished_blocks(hemiola, nodes):
     args = ["train.batch_size=64", "sync.scheme=gossip", *four_workers(nodes)]
     interrupt_run(hemiola, args, 0.12)
-    done = sum(block["values"][1] for block in newest_checkpoint(hemiola)["progress"]["done"])
+    done = sum(block["values"][0] for block in newest_checkpoint(hemiola)["progress"]["done"])
     assert 0 < done < 54_000
     hemiola.train(*args, "--resume", "train.epochs=2")
     resumed = hemiola.summary()
