@@ -173,9 +173,8 @@ void Fleet::end(JobPolicy::Result& result) {
 
 void Fleet::close(int exit_code) {
   const auto is_started = [](const ProcessState& p) { return p.running && p.pid != 0; };
-  if (awaits_takeover() ||
-      std::ranges::any_of(roster_.processes(),
-                          is_started)) {  // a dismissal would kill them before they have saved
+  // A dismissal would kill running nodes before they have saved.
+  if (awaits_takeover() || std::ranges::any_of(roster_.processes(), is_started)) {
     return notice(
         "the nodes were not stopped; continue with --resume, or they save "
         "and stop after cluster.patience_s");

@@ -77,12 +77,12 @@ void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::
   const fs::path name = name_at_launcher(path, path_);
   std::error_code error;
   if (!fs::is_directory(path, error)) return queue_.push_back({path, name, false, asker});
+  const auto locked_at = change_time(lock_path_);
   for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {
       at.disable_recursion_pending();
-    } else if (is_regular_file(at->path().string()) &&
-               change_time(at->path()) >= change_time(lock_path_)) {
+    } else if (is_regular_file(at->path().string()) && change_time(at->path()) >= locked_at) {
       queue_.push_back({at->path(), inner, false, asker});
     }
   }

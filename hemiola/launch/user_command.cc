@@ -23,13 +23,13 @@ bool is_python(const std::string& word) {
 // Returns the script, the module after -m, or an empty string.
 std::string python_target(const std::vector<std::string>& command) {
   const std::string first = file_name_of(command[0]);
-  if (first.ends_with(".py")) return first;
+  if (is_script(first)) return first;
   const bool is_wrapper_command = first == "uv" || first == "env" || first == "poetry" ||
                                   first == "pixi" || first == "conda" || first == "nice";
   if (!is_python(first) && !is_wrapper_command) return "";
   bool in_python = false;
   for (auto word = command.begin(); word != command.end(); ++word) {
-    if (word->ends_with(".py")) return file_name_of(*word);
+    if (is_script(*word)) return file_name_of(*word);
     if (in_python && *word == "-c") break;
     if (in_python && *word == "-m" && word + 1 != command.end()) return word[1];
     in_python = in_python || is_python(*word);
@@ -41,7 +41,7 @@ std::string python_target(const std::vector<std::string>& command) {
 
 std::string job_name_of(const std::vector<std::string>& command) {
   const std::string target = python_target(command);
-  if (target.ends_with(".py")) return std::filesystem::path(target).stem();
+  if (is_script(target)) return std::filesystem::path(target).stem();
   return target.empty() ? file_name_of(command[0]) : target;
 }
 
