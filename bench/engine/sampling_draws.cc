@@ -91,7 +91,7 @@ int main() {
   using namespace hemiola;
   for (const SamplerSpec& spec : {SamplerSpec{"uniform", TableId{0}, Key{0}, 1'000'000, nullptr},
                                   bench::word_sampler(100'000)}) {
-    for (const char* rule : {"independent", "pool(16, 250)", "postponed", "local"}) {
+    for (const char* rule : {"independent", "pool(16, 250)", "local"}) {
       for (const uint32_t nodes : {1U, 2U, 20U}) bench::measure(spec, rule, nodes);
     }
   }

@@ -15,7 +15,6 @@ namespace {
 
 CodecRule parse_codec(std::string_view text) { return text; }
 
-using SamplingKind = SamplingRule::Kind;
 using Updates = SyncOptions::Updates;
 
 // A strict table adds up the updates of a row in a fixed order on a fixed node, so rows must not
@@ -29,19 +28,14 @@ void refuse_strict(const StalenessRule& staleness, const Placement& placement,
 }
 
 void complete_placement(SyncOptions& o) {
-  bool adapts = o.placement->adapts();
   refuse_strict(o.scheme->staleness, *o.placement, "");
   std::set<std::string> overridden_tables;
   for (const auto& [table, staleness] : o.tables) overridden_tables.insert(table);
   for (const auto& [table, placement] : o.placements) overridden_tables.insert(table);
   for (const std::string& table : overridden_tables) {
-    adapts = adapts || o.placement_of(table).adapts();
     refuse_strict(o.staleness_of(table), o.placement_of(table), " of table `" + table + "`");
   }
-  if (!o.sampling)
-    o.sampling = SamplingRule{adapts ? SamplingKind::local : SamplingKind::independent};
-  if (o.strict &&
-      (o.sampling->kind == SamplingKind::postponed || o.sampling->kind == SamplingKind::local)) {
+  if (o.strict && o.sampling && o.sampling->kind == SamplingRule::Kind::local) {
     throw Error("sync.sampling = \"" + o.sampling->name() +
                 "\" prefers local rows, so runs under `bsp strict` would not be bit-identical; use "
                 "independent or pool");
@@ -88,7 +82,6 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
   o.average.idle_workers_count = context.workload.is_dense;
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
-  o.sampling = SamplingRule{};
   o.placement = Placement{};
 }
 
@@ -190,7 +183,8 @@ void declare(Settings& s, SyncOptions& o) {
         "overrides the placement for individual tables: { relations = \"replicate\" }")
       .only(table_schemes);
   s.add("sync.sampling", o.sampling, parse_sampling,
-        "how negative samples are drawn: independent, pool, pool(U, G), postponed, local")
+        "how negative samples are drawn: independent, pool, pool(U, G), local (biased); auto: "
+        "a pool if each example draws several and their rows must be fetched")
       .only(table_schemes);
   s.add("sync.copies", o.copies,
         "nodes that store each row: with 2, no row is lost when a node fails; auto: 2 if the job "

@@ -22,14 +22,14 @@ struct SyncOptions {
   // `lockfree` lets the threads of a node overwrite each other's updates, as in Hogwild.
   enum class Updates : uint8_t { chosen, exact, lockfree };
 
-  // complete() fills in those of the next five fields that are still empty, `chosen` or 0.
+  // complete() fills in those of the next four fields that are still empty, `chosen` or 0.
   std::optional<Scheme> scheme;
   std::optional<Placement> placement;
-  std::optional<SamplingRule> sampling;
   Updates updates = Updates::chosen;
   // The replication factor. It defaults to 2 if nodes may be lost and !averages(), and else to 1.
   uint32_t copies = 0;
 
+  std::optional<SamplingRule> sampling;         // empty: see Sampling::rule_for()
   double cache_mb = 256;                        // per node
   bool strict = false;                          // two runs give the same result bit by bit
   std::map<std::string, StalenessRule> tables;  // by table name: overrides the staleness bound

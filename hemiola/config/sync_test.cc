@@ -87,10 +87,8 @@ TEST(Sync, Tables_accept_only_codecs_that_work_on_a_single_row) {
             std::string::npos);
 }
 
-TEST(Sync, The_placement_decides_how_negatives_are_drawn) {
-  EXPECT_EQ(parsed({}).text("sync.sampling"), "independent");
-  EXPECT_EQ(parsed({"sync.placement=intent"}).text("sync.sampling"), "local");
-  EXPECT_EQ(parsed({"sync.placements.factors=nups(100)"}).text("sync.sampling"), "local");
+TEST(Sync, The_placement_does_not_decide_how_negatives_are_drawn) {
+  EXPECT_EQ(parsed({"sync.placement=intent"}).text("sync.sampling"), "auto");
   EXPECT_EQ(parsed({"sync.placement=nups", "sync.sampling=pool(4, 100)"}).text("sync.sampling"),
             "pool(4, 100)");
   EXPECT_NE(parse_error({"sync.sampling=pools"}).find("unknown sampling `pools`"),

@@ -321,9 +321,7 @@ TEST(UserProgram, Samplers_outside_loops_over_blocks_do_not_repeat_their_draws_a
     const auto result = simulate(config, [&](hemiola::Run& run) {
       const KeySampler sampler = run.sampler(run.table("t", {.rows = 1000}));
       for (int step = 0; step < 100; ++step) {
-        std::vector<int64_t> keys = sampler.draw(8);
-        std::ranges::sort(keys);  // "postponed" may change their order
-        repetitions += !seen.insert(keys).second;
+        repetitions += !seen.insert(sampler.draw(8)).second;
         run.step(12);
       }
     });
@@ -332,7 +330,7 @@ TEST(UserProgram, Samplers_outside_loops_over_blocks_do_not_repeat_their_draws_a
   };
   for_each_kill({"ssp(3)", "local(4)"}, 2, 0, check);
   for_each_kill({"ssp(3)"}, 2, 0, [&](Config config) {
-    config.settings.push_back("sync.sampling=postponed");
+    config.settings.push_back("sync.sampling=local");
     check(config);
   });
 }

@@ -209,10 +209,9 @@ void TableSet::check(const Sampling::Source& source) const {
     throw Error(fmt::format("sampler `{}` draws keys up to {} from table `{}`, which has {} rows",
                             source.name, end - 1, table.spec.name, table.spec.rows));
   }
-  const SamplingRule& rule = sampling().rule;
-  const bool depends_on_timing =
-      rule.kind == SamplingRule::Kind::postponed || rule.kind == SamplingRule::Kind::local;
-  if (depends_on_timing && table.staleness.strict && !tables_[source.table.value]->is_local) {
+  const bool is_local = tables_[source.table.value]->is_local;
+  const SamplingRule rule = sampling().rule_for(source, is_local);
+  if (rule.kind == SamplingRule::Kind::local && table.staleness.strict && !is_local) {
     throw Error(
         fmt::format("table `{}` uses strict synchronisation, which must be deterministic, but "
                     "sampling `{}` depends on which rows have arrived; use independent or pool",

@@ -11,7 +11,7 @@ N = 60
 SHARED = ROOT.parent / "shared" / "data"
 WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
 PLACEMENTS = ["static", "relocate", "replicate", "replicate(10)", "nups", "nups(5)", "intent"]
-SAMPLINGS = ["independent", "pool", "pool(4, 50)", "postponed", "local"]
+SAMPLINGS = ["independent", "pool", "pool(4, 50)", "local"]
 
 
 @pytest.fixture

@@ -59,8 +59,8 @@ Storm random_storm(uint64_t seed, const Case& c) {
     storm.burst_chance = storm.max_clocks_ahead < 1000 ? 0.1 : 0.01;
   }
   storm.endless_intents = random.chance(0.1);
-  const char* rules[] = {"independent", "pool(4, 10)", "postponed", "local"};
-  if (random.chance(0.3)) storm.sampling = rules[random.below(4)];
+  const char* rules[] = {"independent", "pool(4, 10)", "local"};
+  if (random.chance(0.3)) storm.sampling = rules[random.below(3)];
   storm.table.placement = parse_placement(c.placement);
   storm.table.staleness = parse_staleness(c.scheme);
   storm.table.sync_interval = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));

@@ -175,7 +175,9 @@ std::vector<std::vector<RowKind>> KgeTask::row_kinds() const {
 
 std::vector<SamplerSpec> KgeTask::samplers() const {
   if (options_.negatives == 0) return {};
-  return {{"negatives", kKgeEntities, Key{0}, data_.entities, nullptr}};
+  SamplerSpec negatives{"negatives", kKgeEntities, Key{0}, data_.entities, nullptr};
+  if (options_.sharing == KgeSharing::own) negatives.draws_per_example = 2 * options_.negatives;
+  return {negatives};
 }
 
 MergePlan KgeTask::merge_plan() const {

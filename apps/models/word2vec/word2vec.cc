@@ -133,6 +133,9 @@ std::vector<SamplerSpec> Word2VecTask::samplers() const {
   negatives.table = kOutput;
   negatives.count = static_cast<uint32_t>(weights_->size());
   negatives.weights = weights_;
+  // A centre word has window + 1 neighbours on average.
+  const bool are_shared = options_.sharing == Word2VecOptions::Sharing::window;
+  negatives.draws_per_example = options_.negatives * (are_shared ? 1 : options_.window + 1);
   return {negatives};
 }
 

@@ -34,7 +34,7 @@ NodeState::NodeState(const EngineConfig& config,
       declared_(*worker_declarations_[0]),
       self_(self),
       large_bytes_(large_bytes),
-      sampling_(declared_.samplers(), *config.sync.sampling, config.seed) {
+      sampling_(declared_.samplers(), config.sync.sampling, config.seed) {
   if (auto options = declared_.exact_steps()) {
     options->tuning = tuning;
     steps_ = std::make_unique<steps::NodeSteps>(std::move(*options), host);

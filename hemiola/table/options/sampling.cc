@@ -1,13 +1,14 @@
 #include "hemiola/table/options/sampling.h"
 
+#include <algorithm>
 #include <charconv>
-#include <optional>
 
 #include "hemiola/core/check.h"
 
 namespace hemiola {
 namespace {
 
+constexpr uint32_t kDefaultReuse = 16;  // NuPS's untuned setting
 constexpr uint32_t kReuseMax = 10'000;
 constexpr uint32_t kGroupMax = 10'000'000;
 
@@ -57,24 +58,8 @@ std::string SamplingRule::name() const {
       return "independent";
     case Kind::pool:
       return "pool(" + std::to_string(reuse) + ", " + std::to_string(group) + ")";
-    case Kind::postponed:
-      return "postponed";
     case Kind::local:
       return "local";
-  }
-  return {};
-}
-
-std::string_view SamplingRule::preserves() const {
-  switch (kind) {
-    case Kind::independent:
-      return "conforming";
-    case Kind::pool:
-      return "bounded";
-    case Kind::postponed:
-      return "long-term";
-    case Kind::local:
-      return "none";
   }
   return {};
 }
@@ -82,19 +67,28 @@ std::string_view SamplingRule::preserves() const {
 SamplingRule parse_sampling(std::string_view text) {
   using SamplingKind = SamplingRule::Kind;
   if (text == "independent") return {};
-  if (text == "pool") return {SamplingKind::pool};
-  if (text == "postponed") return {SamplingKind::postponed};
+  if (text == "pool") return {SamplingKind::pool, kDefaultReuse};
   if (text == "local") return {SamplingKind::local};
   if (text.starts_with("pool(")) return parse_pool(text);
   throw Error("unknown sampling `" + std::string(text) +
-              "`: use independent, pool, pool(U, G), postponed or local");
+              "`: use independent, pool, pool(U, G) or local");
 }
 
-Sampling::Sampling(const std::vector<SamplerSpec>& samplers, SamplingRule r, uint64_t s)
+Sampling::Sampling(const std::vector<SamplerSpec>& samplers, std::optional<SamplingRule> r,
+                   uint64_t s)
     : rule(r), seed(s) {
   for (const SamplerSpec& spec : samplers) {
-    sources.push_back({spec.name, spec.table, std::make_shared<const Distribution>(spec)});
+    sources.push_back({spec.name, spec.table, std::make_shared<const Distribution>(spec),
+                       spec.draws_per_example});
   }
+}
+
+// Each example still gets a new draw on average. With fewer, most rows of a large table would never
+// be drawn, and little would be saved, because the example's own rows must be fetched anyway.
+SamplingRule Sampling::rule_for(const Source& source, bool is_local) const {
+  if (rule) return *rule;
+  if (is_local || source.draws_per_example <= 1) return {};
+  return {SamplingRule::Kind::pool, std::min(source.draws_per_example, kDefaultReuse)};
 }
 
 }  // namespace hemiola

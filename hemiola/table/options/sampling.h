@@ -1,19 +1,13 @@
-// The rules for drawing random keys from a table. Fetching each drawn row would dominate training,
-// so the rules trade fidelity to the distribution for less communication:
+// The rules for drawing random keys from a table (Renz-Wieland et al., "NuPS", SIGMOD 2022):
 //
-//   rule          how it draws                                 what it preserves
-//   independent   every draw is independent                    conforming: everything
-//   pool(U, G)    G draws are fetched ahead and used U         bounded: the marginals; a draw
-//                 times, each time in a new order              is used at most U times
-//   postponed     announced draws whose rows have not          long-term: all draws are used,
-//                 arrived are used last                        but in another order
-//   local         only from the rows on this node              none: exact among local rows
-//
-// The levels of conformity are those of Renz-Wieland et al., "NuPS", SIGMOD 2022.
+//   independent   Every draw is independent, and its row is fetched.
+//   pool(U, G)    G draws are used U times, each time in a new order. Unbiased, but correlated.
+//   local         Only rows on this node are drawn. Biased towards rows that many nodes cache.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,17 +17,16 @@
 namespace hemiola {
 
 struct SamplingRule {
-  enum class Kind : uint8_t { independent, pool, postponed, local };
+  enum class Kind : uint8_t { independent, pool, local };
 
   Kind kind = Kind::independent;
-  uint32_t reuse = 16;   // U of pool(U, G)
+  uint32_t reuse = 1;    // U of pool(U, G)
   uint32_t group = 250;  // G of pool(U, G)
 
-  std::string name() const;            // as parse_sampling reads it
-  std::string_view preserves() const;  // "conforming", "bounded", "long-term", "none"
+  std::string name() const;  // as parse_sampling reads it
 };
 
-// Reads "independent", "pool", "pool(U, G)", "postponed", "local"; throws Error.
+// Reads "independent", "pool", "pool(U, G)", "local"; throws Error.
 SamplingRule parse_sampling(std::string_view text);
 
 // The distributions are immutable, and all workers share them.
@@ -42,14 +35,19 @@ struct Sampling {
     std::string name;
     TableId table;
     std::shared_ptr<const Distribution> distribution;
+    uint32_t draws_per_example = 1;
   };
 
   Sampling() = default;
   // Throws Error if a sampler is invalid.
-  Sampling(const std::vector<SamplerSpec>& samplers, SamplingRule rule, uint64_t seed);
+  Sampling(const std::vector<SamplerSpec>& samplers, std::optional<SamplingRule> rule,
+           uint64_t seed);
+
+  // `rule`, or else an unbiased default. `is_local`: no row of the table has to be fetched.
+  SamplingRule rule_for(const Source& source, bool is_local) const;
 
   std::vector<Source> sources;
-  SamplingRule rule;
+  std::optional<SamplingRule> rule;
   uint64_t seed = 1;
 };
 

@@ -18,23 +18,29 @@ std::string sampling_parse_error(std::string_view text) {
 }
 
 TEST(SamplingTest, Every_rule_name_survives_a_round_trip) {
-  for (const char* text : {"independent", "pool(16, 250)", "pool(1, 3)", "postponed", "local"}) {
+  for (const char* text : {"independent", "pool(16, 250)", "pool(1, 3)", "local"}) {
     EXPECT_EQ(parse_sampling(text).name(), text);
   }
   EXPECT_EQ(parse_sampling("pool").name(), "pool(16, 250)");
   EXPECT_EQ(parse_sampling("pool( 4,1000 )").name(), "pool(4, 1000)");
 }
 
-TEST(SamplingTest, Each_rule_says_what_it_preserves) {
-  EXPECT_EQ(parse_sampling("independent").preserves(), "conforming");
-  EXPECT_EQ(parse_sampling("pool").preserves(), "bounded");
-  EXPECT_EQ(parse_sampling("postponed").preserves(), "long-term");
-  EXPECT_EQ(parse_sampling("local").preserves(), "none");
+TEST(SamplingTest, By_default_draws_are_reused_only_if_they_are_many_and_must_be_fetched) {
+  Sampling sampling;
+  const auto rule = [&](uint32_t draws, bool is_local = false) {
+    return sampling.rule_for({.draws_per_example = draws}, is_local).name();
+  };
+  EXPECT_EQ(rule(1), "independent");
+  EXPECT_EQ(rule(5), "pool(5, 250)");
+  EXPECT_EQ(rule(200), "pool(16, 250)");
+  EXPECT_EQ(rule(200, true), "independent");
+  sampling.rule = parse_sampling("independent");
+  EXPECT_EQ(rule(200), "independent");
 }
 
 TEST(SamplingTest, An_invalid_rule_is_rejected_with_the_valid_choices) {
   EXPECT_EQ(sampling_parse_error("naive"),
-            "unknown sampling `naive`: use independent, pool, pool(U, G), postponed or local");
+            "unknown sampling `naive`: use independent, pool, pool(U, G) or local");
   for (const char* text : {"pool(", "pool()", "pool(3)", "pool(3,)", "pool(3, 4", "pool(3, 4) ",
                            "pool(-1, 4)", "pool(x, 4)", "pool(3; 4)", "pool(99999999999, 4)"}) {
     EXPECT_NE(sampling_parse_error(text).find("as in `pool(16, 250)`"), std::string::npos) << text;
@@ -78,14 +84,12 @@ TEST(SamplingTest, A_sampler_must_draw_from_an_existing_table_and_from_keys_with
 
 TEST(SamplingTest, Timing_dependent_sampling_is_rejected_for_a_strict_table_on_several_nodes) {
   const bool strict = true;
-  for (const char* rule : {"postponed", "local"}) {
-    EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), strict),
-              std::string("table `words` uses strict synchronisation, which must be deterministic, "
-                          "but sampling `") +
-                  rule + "` depends on which rows have arrived; use independent or pool");
-    EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), !strict), "");
-    EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), strict, 1), "");
-  }
+  const SamplingRule local = parse_sampling("local");
+  EXPECT_EQ(sampler_setup_error(0, 0, 10, local, strict),
+            "table `words` uses strict synchronisation, which must be deterministic, but sampling "
+            "`local` depends on which rows have arrived; use independent or pool");
+  EXPECT_EQ(sampler_setup_error(0, 0, 10, local, !strict), "");
+  EXPECT_EQ(sampler_setup_error(0, 0, 10, local, strict, 1), "");
   EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling("pool"), strict), "");
 }
 

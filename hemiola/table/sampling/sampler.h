@@ -36,18 +36,13 @@ class SampledRows {
 struct Announcement {
   uint32_t left = 0;      // still to be drawn
   std::vector<Key> keys;  // chosen ahead; empty if the rule chooses in draw()
-  size_t next = 0;        // the first of `keys` that draw() has not looked at
-  // draw() has skipped keys[0 .. postponed), whose rows had not arrived, and returns them last.
-  size_t postponed = 0;
-  size_t used = 0;  // how many of the postponed keys draw() has returned so far
 };
 
 class Sampler {
  public:
   virtual ~Sampler() = default;
 
-  // REQUIRES: `announcement.left` is the number of keys that will be drawn, and its other fields
-  // are empty or 0.
+  // REQUIRES: `announcement.left` is the number of keys that will be drawn, and `keys` is empty.
   virtual void prepare(Announcement& announcement, Clock first, Clock last) = 0;
 
   // The next keys of the announcement. REQUIRES: keys.size() <= announcement.left; the caller then

@@ -33,8 +33,7 @@ void PoolSampler::draw(Announcement& announcement, std::span<Key> keys) {
     take(keys);
     return;
   }
-  std::copy_n(announcement.keys.begin() + announcement.next, keys.size(), keys.begin());
-  announcement.next += keys.size();
+  std::copy_n(announcement.keys.end() - announcement.left, keys.size(), keys.begin());
 }
 
 void PoolSampler::take(std::span<Key> keys) {

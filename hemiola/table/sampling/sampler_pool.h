@@ -1,5 +1,6 @@
 // The sampling rule "pool(U, G)". A group of G drawn keys is used U times, each time in another
-// random order. prepare() takes the next keys of that sequence and prefetches their rows.
+// random order. prepare() takes the next keys of that sequence and prefetches their rows. With
+// U = 1, this is the rule "independent".
 #pragma once
 
 #include "hemiola/table/sampling/sampler.h"

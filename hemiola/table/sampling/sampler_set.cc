@@ -21,29 +21,24 @@ std::string keys_text(size_t n) { return std::to_string(n) + (n == 1 ? " key" : 
 
 SamplerSet::SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows)
     : sampling_(sampling), seed_(mix(sampling.seed, kSamplerSeedSalt, worker.value)), rows_(rows) {
-  for (uint32_t i = 0; i < sampling.sources.size(); ++i) {
-    const Sampling::Source& source = sampling.sources[i];
-    samplers_.push_back(
-        make_sampler(sampling.rule, source.table, *source.distribution, seed_of(i, 0), rows));
-  }
+  for (uint32_t i = 0; i < sampling.sources.size(); ++i) samplers_.push_back(make(i, 0));
 }
 
-uint64_t SamplerSet::seed_of(uint32_t sampler, uint32_t pass) const {
+std::unique_ptr<Sampler> SamplerSet::make(uint32_t sampler, uint32_t pass) const {
+  const Sampling::Source& source = sampling_.sources[sampler];
   const uint64_t seed = mix(seed_, sampler);
-  return pass == 0 ? seed : mix(seed, pass);
+  return make_sampler(sampling_.rule_for(source, rows_.is_local(source.table)), source.table,
+                      *source.distribution, pass == 0 ? seed : mix(seed, pass), rows_);
 }
 
 // A sampler whose draws depend on which rows are on this node is kept once it has been used,
 // because it could not repeat its draws anyway and may have built a costly index. Open
 // announcements hold their own keys, so they stay valid when their sampler is replaced.
 void SamplerSet::begin_pass(uint32_t pass) {
-  const SamplingRule& rule = sampling_.rule;
+  const bool draws_locally = sampling_.rule && sampling_.rule->kind == SamplingRule::Kind::local;
   for (uint32_t i = 0; i < samplers_.size() && pass > 0; ++i) {
-    const Sampling::Source& source = sampling_.sources[i];
-    const bool depends_on_location =
-        rule.kind == SamplingRule::Kind::local || rule.kind == SamplingRule::Kind::postponed;
-    if (was_used_ && depends_on_location && !rows_.is_local(source.table)) continue;
-    samplers_[i] = make_sampler(rule, source.table, *source.distribution, seed_of(i, pass), rows_);
+    if (was_used_ && draws_locally && !rows_.is_local(sampling_.sources[i].table)) continue;
+    samplers_[i] = make(i, pass);
   }
 }
 
@@ -88,7 +83,6 @@ void SamplerSet::draw(uint32_t ticket, std::span<Key> keys) {
   slot.announcement.left -= static_cast<uint32_t>(keys.size());
   if (slot.announcement.left != 0) return;
   slot.announcement.keys.clear();
-  slot.announcement.next = slot.announcement.postponed = slot.announcement.used = 0;
   free_.push_back(index);
 }
 

@@ -13,7 +13,7 @@ namespace hemiola {
 class SamplerSet {
  public:
   // `sampling` and `rows` must outlive this. Draws depend only on the seed, the worker, the
-  // sampler's index, the sequence of calls and, under some rules, which rows are on this node.
+  // sampler's index, the sequence of calls and, under `local`, which rows are on this node.
   SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows);
 
   // Reseeds the samplers, so that a job that resumes at this pass repeats the same draws, unless
@@ -41,7 +41,7 @@ class SamplerSet {
     uint32_t generation = 0;
   };
 
-  uint64_t seed_of(uint32_t sampler, uint32_t pass) const;
+  std::unique_ptr<Sampler> make(uint32_t sampler, uint32_t pass) const;
 
   const Sampling& sampling_;
   const uint64_t seed_;

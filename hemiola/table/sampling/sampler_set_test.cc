@@ -204,7 +204,7 @@ TEST(SamplerSetTest, A_client_draws_from_the_samplers_of_its_tables) {
   TableOptions table;
   table.spec = {"words", 20, 3, 0, {}};
   table.staleness = parse_staleness("bsp");
-  for (const char* rule : {"independent", "pool(4, 50)", "postponed", "local"}) {
+  for (const char* rule : {"independent", "pool(4, 50)", "local"}) {
     TableSet tables({{table}, two_samplers(rule)}, {NodeId{0}, 1, 1});
     SoleWorkerPort port;
     Client client(tables, port);

@@ -15,7 +15,7 @@ const std::vector<SamplerSpec>& specs() {
 }
 
 TEST(SamplerTest, When_all_rows_are_local_draws_follow_the_distribution_without_preparation) {
-  for (const char* rule : {"independent", "postponed", "local"}) {
+  for (const char* rule : {"independent", "local"}) {
     for (const SamplerSpec& spec : specs()) {
       const Distribution distribution(spec);
       RowsForTest rows(1000);
@@ -34,7 +34,7 @@ TEST(SamplerTest, When_all_rows_are_local_draws_follow_the_distribution_without_
 }
 
 TEST(SamplerTest, Frequencies_are_those_of_the_distribution_while_rows_come_and_go) {
-  for (const char* rule : {"independent", "pool(1, 250)", "pool(16, 250)", "postponed"}) {
+  for (const char* rule : {"independent", "pool(1, 250)", "pool(16, 250)"}) {
     for (const SamplerSpec& spec : specs()) {
       const Distribution distribution(spec);
       RowsForTest rows(1000);
@@ -47,8 +47,7 @@ TEST(SamplerTest, Frequencies_are_those_of_the_distribution_while_rows_come_and_
         const auto more = draw_many(*sampler, 8000, 160);
         keys.insert(keys.end(), more.begin(), more.end());
       }
-      const bool pool = parsed.kind == SamplingRule::Kind::pool;
-      const double misfit = marginal_misfit(keys, distribution, pool ? parsed.reuse : 1);
+      const double misfit = marginal_misfit(keys, distribution, parsed.reuse);
       EXPECT_LT(std::abs(misfit), kMaxMisfit) << rule << " " << spec.name;
     }
   }

@@ -20,6 +20,9 @@ struct SamplerSpec {
   uint32_t count = 0;
   // Indexed by key - first. Null gives the uniform distribution.
   std::shared_ptr<const std::vector<float>> weights;
+  // About how many keys are drawn for each example alone. By default, a distributed table uses a
+  // draw that many times, up to 16, so that it fetches fewer rows (the setting sync.sampling).
+  uint32_t draws_per_example = 1;
 };
 
 // A Distribution needs 8 bytes per key, or none if it is uniform.
