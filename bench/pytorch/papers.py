@@ -12,7 +12,9 @@ competition for cores does not affect the result. The cases are:
             join happen after a third of the epochs, and the job that is joined starts with seven.
     backup  Xiong et al. (2021): if one micro-batch in ten takes six times as long, backup_workers
             reaches an accuracy sooner than consensus. The time is interpolated between the ends of
-            the epochs, and is the mean of two seeds.
+            the epochs, and is the mean over the seeds. A node that takes over micro-batches of a
+            late one makes a single update with their mean gradient. The control "summed" uses
+            their sum instead. bench/scaling/stalled_steps.cc simulates the timing.
 
 The averaged model of each epoch is evaluated after the training, so that this takes none of its
 time. The output also goes to bench-results/papers.txt. The exit code is 1 if a case has failed or a
@@ -65,6 +67,7 @@ class Case(NamedTuple):
     scheme: str
     disturbance: str = "none"  # or "slow", "lost", "joining" or "stalls"
     seed: int = 1
+    sums_gradients: bool = False
 
 
 class Point(NamedTuple):
@@ -123,6 +126,9 @@ def train(task: Task, case: Case, node: Node) -> None:
                         nn.functional.cross_entropy(model(images), labels).backward()
                     micro_batches += 1
                 with pace.taking(0):
+                    if case.sums_gradients and step.total_weight > MICRO_BATCH_SIZE:
+                        for parameter in model.parameters():
+                            parameter.grad *= step.total_weight / MICRO_BATCH_SIZE
                     optimizer.step()
             scheduler.step()
             if node.rank == 0:
@@ -178,19 +184,26 @@ def seconds_to(target: float, curve: list[Point]) -> float:
 
 def backup(report: Report, task: Task, seeds: list[int]) -> None:
     target = TARGETS[task.name]
-    report.log(f"\nBackup workers on {task.name}\n{'scheme':16}seed  {f'seconds to {target}':17}"
-               "seconds and accuracy after each epoch")
-    times = {"consensus": [], "backup_workers": []}
-    for scheme, seed in itertools.product(times, seeds):
-        curve = curve_of(task, Case(scheme, "stalls", seed))
-        times[scheme].append(seconds_to(target, curve))
-        report.log(f"{scheme:16}{seed:<6}{times[scheme][-1]:<17.2f}"
+    report.log(f"\nBackup workers on {task.name}, to an accuracy of {target}\n{'':16}seed  "
+               "seconds  epochs  seconds and accuracy after each epoch")
+    cases = {"consensus": Case("consensus", "stalls"),
+             "backup_workers": Case("backup_workers", "stalls"),
+             "summed": Case("backup_workers", "stalls", sums_gradients=True)}
+    times = {name: [] for name in cases}
+    for name, seed in itertools.product(cases, seeds):
+        curve = curve_of(task, cases[name]._replace(seed=seed))
+        times[name].append(seconds_to(target, curve))
+        epochs = np.interp(times[name][-1], [0, *(point.seconds for point in curve)],
+                           range(len(curve) + 1), right=math.inf)
+        report.log(f"{name:16}{seed:<6}{times[name][-1]:<9.2f}{epochs:<8.2f}"
                    + ", ".join(f"{point.seconds:.1f} {point.accuracy:.3f}" for point in curve))
     if math.inf in itertools.chain(*times.values()):
         report.fail(f"  a run has not reached the accuracy {target}")
-    else:
-        report.result(result_name("backup", task.name, "speedup_over_consensus"),
-                      fmean(times["consensus"]) / fmean(times["backup_workers"]), "x", ">=1.4")
+        return
+    speedups = {name: fmean(times["consensus"]) / fmean(times[name]) for name in cases}
+    name = result_name("backup", task.name, "speedup_over_consensus")
+    report.result(name, speedups["backup_workers"], "x", ">=1.4")
+    report.result(f"{name}_if_summed", speedups["summed"], "x")
 
 
 def main() -> int:
