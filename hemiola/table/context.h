@@ -15,7 +15,8 @@ struct Context {
       : tables(table_set), place(table_set.place()), frames(place) {}
 
   // Requests a timer event at this time or earlier. The request is forgotten at the next event, so
-  // a component must repeat it in every event for as long as it needs the timer.
+  // a component must repeat it in every event for as long as it needs the timer. A TableService
+  // repeats it in every poll().
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
   TableSet& tables;

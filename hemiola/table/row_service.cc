@@ -8,8 +8,6 @@
 namespace hemiola::table {
 namespace {
 
-// Workers wait while the log has more than this, which bounds the memory of updates in flight.
-constexpr size_t kMostLogBytes = size_t{24} << 20;
 // With backups, leased rows are written back at intervals of this many times
 // TableOptions::sync_interval.
 constexpr int64_t kSyncIntervalsPerWriteBack = 10;
@@ -247,10 +245,8 @@ void RowService::push(const TableCall& call, TablePush& part) {
   part.owned.clear();
 }
 
-void RowService::intend(const TableCall& call, std::vector<Intent>& intents) {
-  for (Intent& intent : intents) {
-    if (intent.table == table_.id) intents_.add(call.worker, std::move(intent));
-  }
+void RowService::intend(const TableCall& call, std::span<Intent> intents) {
+  for (Intent& intent : intents) intents_.add(call.worker, std::move(intent));
   CacheParts& parts = cache_of(call.worker);
   const auto guard = parts.cache.lock();
   act_on_intents(call.worker, call.clock);
@@ -359,9 +355,8 @@ void RowService::stop_wanting(CacheParts& parts, std::span<const Key> keys) {
 
 // A strict table's pushes stay in the log until their worker has ticked, so making that worker wait
 // for the log to shrink would deadlock.
-std::optional<NodeId> RowService::backlog() const {
-  if (table_.log.bytes() <= kMostLogBytes || table_.options.staleness.strict) return std::nullopt;
-  return table_.log.slowest_owner();
+size_t RowService::backlog_bytes() const {
+  return table_.options.staleness.strict ? 0 : table_.log.bytes();
 }
 
 bool RowService::is_delivered(uint64_t flushed) const {

@@ -33,10 +33,10 @@ class RowService final : public TableService {
 
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
-  void intend(const TableCall& call, std::vector<Intent>& intents) override;
+  void intend(const TableCall& call, std::span<Intent> intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
   void expire(ExpireCall& call) override;
-  std::optional<NodeId> backlog() const override;
+  size_t backlog_bytes() const override;
 
   // These are numbers of pushes. A push is delivered when it has been sent or, if
   // ClockTree::needs_push_acks(), acknowledged.

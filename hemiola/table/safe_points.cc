@@ -1,7 +1,5 @@
 #include "hemiola/table/safe_points.h"
 
-#include <algorithm>
-
 namespace hemiola::table {
 
 uint64_t SafePoints::add(bool waited_for) {
@@ -14,11 +12,8 @@ void SafePoints::begin_commit() {
   const bool urgent = waited_for_ > begun_;
   if (!urgent) {
     if (!commits_.empty()) return;
-    if (last_ == begun_ && std::ranges::none_of(services_, &TableService::holds_back_updates))
-      return;
-    Duration interval;
-    for (const auto& service : services_)
-      interval = std::max(interval, service->time_between_commits());
+    if (last_ == begun_ && !services_.holds_back_updates()) return;
+    const Duration interval = services_.time_between_commits();
     if (!last_commit_) last_commit_ = context_.now;
     if (context_.now < *last_commit_ + interval) return context_.wake_at(*last_commit_ + interval);
   }
@@ -29,16 +24,17 @@ void SafePoints::begin_commit() {
     ++pings_;
   }
   Commit& commit = commits_.emplace_back(Commit{.point = last_, .pings = pings_});
-  for (const auto& service : services_) commit.of_tables.push_back(service->begin_commit(urgent));
+  for (const auto& service : services_.use_all())
+    commit.of_tables.push_back(service->begin_commit(urgent));
   begun_ = last_;
   last_commit_ = context_.now;
 }
 
 void SafePoints::end_commits() {
   for (; !commits_.empty() && pongs_ >= commits_.front().pings; commits_.pop_front()) {
-    const Commit& commit = commits_.front();
-    for (size_t table = 0; table < services_.size(); ++table) {
-      if (!services_[table]->is_committed(commit.of_tables[table])) return;
+    Commit& commit = commits_.front();
+    for (auto& left = commit.of_tables; !left.empty(); left.pop_back()) {
+      if (!services_.view()[left.size() - 1]->is_committed(left.back())) return;
     }
     safe_ = commit.point;
     context_.tables.safe_point.store(safe_, std::memory_order_release);

@@ -7,18 +7,15 @@
 #pragma once
 
 #include <deque>
-#include <memory>
-#include <span>
 #include <vector>
 
-#include "hemiola/table/table_service.h"
+#include "hemiola/table/services.h"
 
 namespace hemiola::table {
 
 class SafePoints {
  public:
-  SafePoints(Context& context, std::span<const std::unique_ptr<TableService>> services)
-      : context_(context), services_(services) {}
+  SafePoints(Context& context, Services& services) : context_(context), services_(services) {}
 
   // Returns a new point. With `waited_for`, a commit begins at once.
   uint64_t add(bool waited_for);
@@ -38,11 +35,12 @@ class SafePoints {
     uint64_t point = 0;  // the last point that it makes safe
     // The number of pings that must have been answered before the commit ends.
     uint64_t pings = 0;
-    std::vector<TableService::Commit> of_tables;
+    std::vector<TableService::Commit>
+        of_tables;  // those of the last tables are removed when complete
   };
 
   Context& context_;
-  const std::span<const std::unique_ptr<TableService>> services_;
+  Services& services_;
   // The latest point, and the latest for which a worker waits.
   uint64_t last_ = 0;
   uint64_t waited_for_ = 0;

@@ -10,10 +10,8 @@
 namespace hemiola {
 namespace {
 
-using Services = std::vector<std::unique_ptr<table::TableService>>;
-
-Services make_services(table::Context& context) {
-  Services services;
+auto make_services(table::Context& context) {
+  std::vector<std::unique_ptr<table::TableService>> services;
   for (TableId id{0}; id.value < context.tables.size(); ++id.value) {
     table::NodeTable& table = context.tables[id];
     if (table.rotated) {
@@ -34,9 +32,9 @@ class TableStateMachine::Parts {
   void on(Event& event, Instant now, Outbox& out);
   void end_generation();
   bool is_replicated() const {
-    return !recovery_ && std::ranges::all_of(services_, &table::TableService::is_replicated);
+    return !recovery_ && std::ranges::all_of(services_.view(), &table::TableService::is_replicated);
   }
-  const Services& services() const { return services_; }
+  const table::Services& services() const { return services_; }
   RowsRecovered recovered() const { return recovered_; }
 
  private:
@@ -48,7 +46,7 @@ class TableStateMachine::Parts {
   void set_timer();
 
   table::Context context_;
-  Services services_;
+  table::Services services_;
   table::ClockTree clocks_;
   table::SafePoints safe_points_;
   table::WorkerCalls calls_;
@@ -65,18 +63,18 @@ class TableStateMachine::Parts {
 
 TableStateMachine::Parts::Parts(TableSet& tables, RowSource* lost_rows)
     : context_(tables),
-      services_(make_services(context_)),
+      services_(context_, make_services(context_)),
       clocks_(context_.place, context_.frames, tables.ticks_send_no_messages()),
       safe_points_(context_, services_),
       calls_(context_, services_, clocks_, safe_points_) {
   if (tables.recovers()) {
-    recovery_.emplace(context_, services_, lost_rows);
+    recovery_.emplace(context_, services_.use_all(), lost_rows);
     return;
   }
   for (NodeId node{0}; node.value < context_.place.participants(); ++node.value) {
     context_.identities.push_back(TableSet::identity_of_initial_node(node));
   }
-  for (const auto& service : services_) service->start();
+  for (const auto& service : services_.use_all()) service->start();
 }
 
 void TableStateMachine::Parts::on(Event& event, Instant now, Outbox& out) {
@@ -92,7 +90,7 @@ void TableStateMachine::Parts::on(Event& event, Instant now, Outbox& out) {
     if (!recovery_ && !context_.frames.receive_own()) {
       advance_clocks();
       safe_points_.begin_commit();
-      for (const auto& service : services_) service->poll();
+      services_.poll();
       safe_points_.end_commits();
       report_progress();
     }
@@ -158,7 +156,7 @@ void TableStateMachine::Parts::advance_clocks() {
   const Clock slowest = clocks_.slowest();
   if (slowest.value <= context_.tables.slowest.load(std::memory_order_relaxed)) return;
   const bool at_barrier = std::exchange(barriers_, clocks_.barriers()) != clocks_.barriers();
-  for (const auto& service : services_) {
+  for (const auto& service : services_.use_all()) {
     if (at_barrier) service->advance(clocks_.start(), true);
     if (!at_barrier || slowest > clocks_.start()) service->advance(slowest, false);
   }
@@ -168,7 +166,7 @@ void TableStateMachine::Parts::advance_clocks() {
 void TableStateMachine::Parts::report_progress() {
   if (!connected_ || reported_replicated_) return;
   if (!reported_ready_ &&
-      !std::ranges::all_of(services_, &table::TableService::is_ready_for_workers))
+      !std::ranges::all_of(services_.view(), &table::TableService::is_ready_for_workers))
     return;
   const Place& place = context_.place;
   reported_replicated_ = place.leaves() || is_replicated();
@@ -181,7 +179,7 @@ void TableStateMachine::Parts::report_progress() {
   }
   reported_ready_ = true;
   if (reported_replicated_ && !place.leaves() &&
-      std::ranges::any_of(services_, &table::TableService::needs_rebalancing)) {
+      std::ranges::any_of(services_.view(), &table::TableService::needs_rebalancing)) {
     context_.frames.open(NodeId{0}, table::Section::replicated);
   }
 }
@@ -199,7 +197,7 @@ void TableStateMachine::Parts::end_generation() {
   Outbox discarded;
   context_.out = &discarded;
   context_.frames.begin_event(discarded);
-  for (const auto& service : services_) service->end_generation();
+  for (const auto& service : services_.use_all()) service->end_generation();
 }
 
 TableStateMachine::TableStateMachine(TableSet& tables, RowSource* lost_rows)
@@ -215,9 +213,11 @@ RowsRecovered TableStateMachine::rows_recovered() const { return parts_->recover
 
 bool TableStateMachine::is_replicated() const { return parts_->is_replicated(); }
 
+uint64_t TableStateMachine::polls() const { return parts_->services().polls(); }
+
 TableStateMachine::Bookkeeping TableStateMachine::bookkeeping() const {
   Bookkeeping sum;
-  for (const auto& service : parts_->services()) service->add_bookkeeping(sum);
+  for (const auto& service : parts_->services().view()) service->add_bookkeeping(sum);
   return sum;
 }
 

@@ -36,6 +36,8 @@ class TableStateMachine : public StateMachine {
     size_t retained_partitions = 0;
   };
   Bookkeeping bookkeeping() const;
+  // For tests: how many tables the events so far have involved, summed over the events.
+  uint64_t polls() const;
 
  private:
   class Parts;

@@ -38,22 +38,24 @@ class TableService {
 
   // Returns false if the section is malformed.
   virtual bool handle(const ReceivedSection& section) = 0;
-  // Sends pending messages. From start() on, it is called after every event.
+  // Sends pending messages. From start() on, it is called after every event that has used this
+  // service, which every tick does, and at the time that it has last passed to Context::wake_at().
   virtual void poll() = 0;
+  virtual bool polls_after_every_event() const { return false; }
   // This node's rows now contain all updates of clocks below `complete`.
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
   // The workers' calls (calls.h). A fetch completes only after FetchCall::missing has become 0.
   virtual void fetch(FetchCall& call) = 0;
   virtual void push(const TableCall& call, TablePush& part) = 0;
-  virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
+  virtual void intend(const TableCall& call, std::span<Intent> intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
   // Only for sparse tables.
   virtual void expire(ExpireCall&) {}
   // Only for rotated tables.
   virtual void reserve(ReserveCall&) {}
-  // If workers must wait because the log of pushes is too large, the owner that lags furthest.
-  virtual std::optional<NodeId> backlog() const { return std::nullopt; }
+  // The size of the logged pushes that will become safe even if this node's workers wait.
+  virtual size_t backlog_bytes() const { return 0; }
 
   // flushed() stands for the updates passed on so far. They are delivered when they have reached
   // their owners or are certain to arrive before any later mark. Only then may a clock be

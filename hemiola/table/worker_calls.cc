@@ -16,6 +16,19 @@ bool has_all_rows(const FetchCall& call) {
   return is_served(&call) && std::ranges::all_of(call.companions, is_served);
 }
 
+// Removes the intents of `table` from the front of `sorted`, and returns them.
+std::span<Intent> take_intents(std::span<Intent>& sorted, size_t table) {
+  size_t count = 0;
+  while (count < sorted.size() && sorted[count].table.value == table) ++count;
+  return std::exchange(sorted, sorted.subspan(count)).first(count);
+}
+
+std::span<Intent> sort_by_table(std::span<Intent> intents) {
+  if (!std::ranges::is_sorted(intents, {}, &Intent::table))
+    std::ranges::stable_sort(intents, {}, &Intent::table);
+  return intents;
+}
+
 }  // namespace
 
 void WorkerCalls::handle(TableCall& call) {
@@ -32,8 +45,10 @@ void WorkerCalls::handle(TableCall& call) {
       if (!part.empty()) services_[part.table.value]->push(call, part);
     }
   } else if (call.operation == Operation::intend) {
-    for (const auto& service : services_)
-      service->intend(call, static_cast<IntendCall&>(call).intents);
+    for (auto intents = sort_by_table(static_cast<IntendCall&>(call).intents); !intents.empty();) {
+      const size_t table = intents[0].table.value;
+      services_[table]->intend(call, take_intents(intents, table));
+    }
   } else if (call.operation == Operation::expire) {
     auto& expire = static_cast<ExpireCall&>(call);
     services_[expire.table.value]->expire(expire);
@@ -47,9 +62,11 @@ void WorkerCalls::handle(TableCall& call) {
 }
 
 void WorkerCalls::flush(FlushCall& call) {
+  std::span<Intent> intents = sort_by_table(call.intents);
   for (size_t table = 0; table < services_.size(); ++table) {
     services_[table]->flush(call, call.uses[table]);
-    if (call.operation == Operation::tick) services_[table]->intend(call, call.intents);
+    if (call.operation == Operation::tick)
+      services_[table]->intend(call, take_intents(intents, table));
   }
   if (call.operation == Operation::safe_point) {
     call.safe_point = context_.tables.has_backups ? safe_points_.add(call.wait) : 0;
@@ -57,15 +74,15 @@ void WorkerCalls::flush(FlushCall& call) {
     call.barriers_before = clocks_.barriers();
     UnreportedClock& clock = unreported_clocks_.emplace_back(
         UnreportedClock{call.worker, call.clock, call.operation == Operation::barrier, {}});
-    for (const auto& service : services_) clock.flushed.push_back(service->flushed());
+    for (const auto& service : services_.view()) clock.flushed.push_back(service->flushed());
   }
 }
 
 void WorkerCalls::report_delivered_clocks() {
   for (; !unreported_clocks_.empty(); unreported_clocks_.pop_front()) {
-    const UnreportedClock& next = unreported_clocks_.front();
-    for (size_t table = 0; table < services_.size(); ++table) {
-      if (!services_[table]->is_delivered(next.flushed[table])) return;
+    UnreportedClock& next = unreported_clocks_.front();
+    for (auto& left = next.flushed; !left.empty(); left.pop_back()) {
+      if (!services_.view()[left.size() - 1]->is_delivered(left.back())) return;
     }
     next.at_barrier ? clocks_.worker_at_barrier(next.worker, next.clock)
                     : clocks_.worker_at(next.worker, next.clock);
@@ -94,20 +111,13 @@ void WorkerCalls::complete_calls() {
   });
 }
 
-std::optional<NodeId> WorkerCalls::backlog() const {
-  for (const auto& service : services_) {
-    if (const auto node = service->backlog()) return node;
-  }
-  return std::nullopt;
-}
-
 bool WorkerCalls::may_complete(const TableCall& call) const {
   switch (call.operation) {
     case Operation::fetch:
       return has_all_rows(static_cast<const FetchCall&>(call));
     case Operation::push:
     case Operation::release:
-      return !backlog();
+      return !services_.has_backlog();
     case Operation::intend:
     case Operation::expire:
       return true;
@@ -116,7 +126,7 @@ bool WorkerCalls::may_complete(const TableCall& call) const {
       return reserve.wanted.empty() || reserve.granted;
     }
     case Operation::tick:
-      return !backlog() &&
+      return !services_.has_backlog() &&
              context_.tables.tightest_staleness().may_start(call.clock, clocks_.slowest());
     case Operation::barrier:
       return clocks_.barriers() > static_cast<const FlushCall&>(call).barriers_before;
@@ -135,8 +145,8 @@ std::string WorkerCalls::reason_for_waiting(const TableCall& call) const {
   if (call.operation == Operation::reserve) return "for partitions that other workers are using";
   if (call.operation == Operation::barrier) return "at a barrier: " + slowest;
   if (call.operation == Operation::safe_point) return "for its updates to be backed up";
-  if (const auto node = backlog())
-    return fmt::format("for node {} to process updates", node->value);
+  if (services_.has_backlog())
+    return fmt::format("for node {} to process updates", services_.slowest_owner().value);
   return fmt::format("to start clock {}: {}", call.clock.value, slowest);
 }
 

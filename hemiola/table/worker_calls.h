@@ -5,7 +5,6 @@
 #pragma once
 
 #include <deque>
-#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -17,8 +16,7 @@ namespace hemiola::table {
 
 class WorkerCalls {
  public:
-  WorkerCalls(Context& context, std::span<const std::unique_ptr<TableService>> services,
-              ClockTree& clocks, SafePoints& safe_points)
+  WorkerCalls(Context& context, Services& services, ClockTree& clocks, SafePoints& safe_points)
       : context_(context), services_(services), clocks_(clocks), safe_points_(safe_points) {}
 
   // The call is pending until complete_calls() completes it.
@@ -42,12 +40,11 @@ class WorkerCalls {
   };
 
   void flush(FlushCall& call);
-  std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;
 
   Context& context_;
-  const std::span<const std::unique_ptr<TableService>> services_;
+  Services& services_;
   ClockTree& clocks_;
   SafePoints& safe_points_;
   std::vector<Waiting> waiting_;

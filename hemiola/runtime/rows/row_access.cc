@@ -29,6 +29,7 @@ void check_keys(const TableSpec& spec, std::span<const Key> keys) {
 }
 
 void check_parts(const Declarations& declared, std::span<const TablePart> parts) {
+  if (parts.size() == 1) return check_keys(declared.table(parts[0].table).spec, parts[0].keys);
   std::vector<bool> is_named(declared.tables().size());
   for (const TablePart& part : parts) {
     const TableSpec& spec = declared.table(part.table).spec;

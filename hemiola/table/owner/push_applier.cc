@@ -10,7 +10,7 @@ namespace hemiola::table {
 namespace {
 
 // An acknowledgement that nobody waits for is only piggybacked on another frame, unless it frees
-// this many bytes of the sender's log.
+// its table's share of this many bytes of the sender's logs, which have one limit together.
 constexpr size_t kBytesPerStatus = size_t{64} << 10;
 
 }  // namespace
@@ -106,7 +106,7 @@ void PushApplier::set_safe(const std::vector<uint64_t>& safe) {
     if (std::exchange(sender.status.safe, safe[node.value]) == safe[node.value]) continue;
     const bool is_leaving = node.value >= context_.place.nodes;
     schedule_ack(node, context_.tables.has_backups || is_leaving || node == context_.place.self ||
-                           sender.unreported_bytes >= kBytesPerStatus);
+                           sender.unreported_bytes >= kBytesPerStatus / context_.tables.size());
   }
 }
 

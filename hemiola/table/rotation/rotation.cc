@@ -388,10 +388,8 @@ void Rotation::hand_to_worker(FetchCall& call, size_t index) {
   backups_.note_change(number);
 }
 
-void Rotation::intend(const TableCall& call, std::vector<Intent>& intents) {
-  for (Intent& intent : intents) {
-    if (intent.table == table_.id) intents_.add(call.worker, std::move(intent));
-  }
+void Rotation::intend(const TableCall& call, std::span<Intent> intents) {
+  for (Intent& intent : intents) intents_.add(call.worker, std::move(intent));
   for (const Intent& intent : intents_.activate(call.worker, call.clock, context_.now)) {
     for (const Key key : intent.keys) {
       const auto number = static_cast<uint32_t>(key.value);

@@ -40,11 +40,13 @@ class Rotation final : public TableService {
 
   bool handle(const ReceivedSection& section) override;
   void poll() override;
+  // Backups wait for room on the link, which any frame may free.
+  bool polls_after_every_event() const override { return true; }
   void advance(Clock, bool) override {}
 
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
-  void intend(const TableCall& call, std::vector<Intent>& intents) override;
+  void intend(const TableCall& call, std::span<Intent> intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
   void reserve(ReserveCall& call) override;
 
