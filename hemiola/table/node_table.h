@@ -21,7 +21,7 @@
 namespace hemiola::table {
 
 struct NodeTable {
-  // `cache_rows` is the capacity of each cache.
+  // `cache_rows` is the initial capacity of each cache (cache/cache_budget.h).
   NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows);
 
   // Bases are needed if copies can have unsent changes. Without them, each update is sent at once.

@@ -321,6 +321,7 @@ void RowService::act_on_intents(WorkerId worker, Clock clock) {
   for (const Intent& intent : intents_.expire(worker, clock))
     stop_wanting(parts, wanted_.end_intent(intent.keys));
   if (!wanted_.hot_rows) return;
+  if (!policy.fits()) wanted_.hot_rows->set_limit(parts.cache.capacity() / 2);
   HotRows::Change change = wanted_.hot_rows->reselect();
   std::erase_if(change.cold, [&](Key key) { return wanted_.is_wanted(key); });
   prefetch_rows(parts, change.hot, CopyMode::subscription, last_barrier_, 0);

@@ -16,6 +16,10 @@ constexpr size_t kMostBacklogBytes = size_t{24} << 20;
 Services::Services(Context& context, std::vector<std::unique_ptr<TableService>> services)
     : context_(context), services_(std::move(services)), statuses_(services_.size()) {
   use_all();
+  for (TableId id{0}; id.value < size(); ++id.value) {
+    if (context.tables[id].policy.fits()) continue;
+    for (const auto& cache : context.tables[id].caches) cache_budget_.add(*cache);
+  }
 }
 
 void Services::mark_used(size_t table) {

@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "hemiola/table/cache/cache_budget.h"
 #include "hemiola/table/table_service.h"
 
 namespace hemiola::table {
@@ -34,6 +35,8 @@ class Services {
   // Whether workers must wait, because too many of their pushes were not safe at the last poll().
   bool has_backlog() const;
   NodeId slowest_owner() const;  // REQUIRES: has_backlog()
+  // Call it before TableService::flush(), which makes the caches fit their new capacities.
+  void rebalance_caches() { cache_budget_.rebalance(); }
 
  private:
   // What a service has answered when it was last used.
@@ -51,6 +54,7 @@ class Services {
   Context& context_;
   const std::vector<std::unique_ptr<TableService>> services_;
   std::vector<Status> statuses_;
+  CacheBudget cache_budget_;
   uint64_t polls_ = 0;
 
   // These follow from `statuses_`.

@@ -6,14 +6,13 @@
 #include <numeric>
 
 #include "hemiola/error.h"
+#include "hemiola/table/cache/cache_budget.h"
 #include "hemiola/table/node_table.h"
 
 namespace hemiola {
 namespace table {
 
 namespace {
-
-constexpr size_t kSmallestCacheRows = 2;
 
 void validate(const TableOptions& options) {
   const TableSpec& spec = options.spec;
@@ -46,7 +45,7 @@ void validate(const TableOptions& options) {
   }
 }
 
-// Small tables get room for all their rows, and the others share the rest evenly.
+// Small tables get room for all their rows, and the others begin with even shares of the rest.
 std::vector<size_t> cache_capacities(const TableSetup& setup, const Place& place) {
   const size_t count = setup.tables.size();
   std::vector<size_t> row_bytes(count), whole_bytes(count), order(count), capacities(count);
@@ -63,7 +62,7 @@ std::vector<size_t> cache_capacities(const TableSetup& setup, const Place& place
   size_t left = setup.cache_bytes;
   for (size_t i = 0; i < count; ++i) {
     const size_t t = order[i], bytes = std::min(whole_bytes[t], left / (count - i));
-    capacities[t] = std::clamp<size_t>(bytes / row_bytes[t], kSmallestCacheRows, INT32_MAX);
+    capacities[t] = CacheBudget::capacity_for(bytes, row_bytes[t]);
     left -= bytes;
   }
   return capacities;

@@ -62,6 +62,7 @@ void WorkerCalls::handle(TableCall& call) {
 }
 
 void WorkerCalls::flush(FlushCall& call) {
+  services_.rebalance_caches();
   std::span<Intent> intents = sort_by_table(call.intents);
   for (size_t table = 0; table < services_.size(); ++table) {
     services_[table]->flush(call, call.uses[table]);

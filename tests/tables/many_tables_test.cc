@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/table/client.h"
+#include "hemiola/table/node_table.h"
 #include "tests/tables/sweep.h"
 
 namespace hemiola::oracle {
@@ -70,6 +71,72 @@ TEST(ManyTables, The_logs_of_pushes_have_one_limit_at_which_no_worker_gets_stuck
   EXPECT_EQ(simulate(job, {}).violation, "");
   EXPECT_GT(peak, size_t{20} << 20);
   EXPECT_LT(peak, size_t{25} << 20);
+}
+
+// Each phase cycles through rows of one table that need about half of the cache, which is four
+// times an even share.
+TEST(ManyTables, The_cache_goes_to_the_table_in_use_and_no_update_is_lost_on_the_way) {
+  constexpr uint32_t kTables = 8, kRows = 1000, kKeys = 50, kRounds = 12;
+  const size_t row_bytes = table::RowCache::bytes_per_row(1, true);
+  for (const char* placement : {"static", "relocate", "replicate"}) {
+    SCOPED_TRACE(placement);
+    SimulatedJob job = job_with_tables(kTables, 1, "essp(2)");
+    job.setup.cache_bytes = kRows * row_bytes;
+    for (TableOptions& table : job.setup.tables) table.placement = parse_placement(placement);
+    job.work = [&](WorkerPort& port, TableSet& tables) {
+      Client client(tables, port);
+      const std::vector<Key> all = consecutive_keys(port.worker().value * kRows, kRows);
+      for (TableId table{0}; table.value < kTables; ++table.value) {
+        for (uint32_t first = 0; first < kRounds * kRows; first += kKeys) {
+          const auto keys = std::span(all).subspan(first % kRows, kKeys);
+          std::vector<float*> rows(kKeys);
+          client.prefetch(table, keys);
+          client.rows(table, keys, Access::write, rows);
+          for (float* row : rows) *row += 1;
+          client.tick();
+        }
+        for (const Key key : all) ASSERT_NE(tables.holding(table, key), TableSet::Holding::none);
+      }
+      client.barrier();
+      std::vector<float> values(kRows);
+      for (TableId table{0}; table.value < kTables; ++table.value) {
+        for (uint32_t i = 0; i < kRows; i += kKeys)
+          client.pull(table, std::span(all).subspan(i, kKeys), std::span(values).subspan(i, kKeys));
+        EXPECT_EQ(values, std::vector<float>(kRows, kRounds));
+      }
+    };
+    job.sample = [&](const TableSet& tables, const TableStateMachine&) {
+      size_t capacity = 0, slots = 0;
+      for (TableId table{0}; table.value < kTables; ++table.value) {
+        capacity += tables[table].caches[0]->capacity();
+        slots += tables[table].caches[0]->slots();
+      }
+      ASSERT_LE(capacity, kRows);
+      ASSERT_LE(slots, kRows + kTables * kKeys);
+    };
+    EXPECT_EQ(simulate(job, {}).violation, "");
+  }
+}
+
+TEST(ManyTables, A_cache_that_releases_memory_keeps_the_copies_that_are_still_in_it) {
+  constexpr uint32_t kRows = 20'000, kKept = 15'000;
+  table::RowCache cache(64, false, kRows, 1);
+  for (const Key key : consecutive_keys(0, kRows))
+    cache.value(cache.find_or_insert(key, {}))[0] = 1;
+  for (uint32_t slot = 0; slot < kRows; ++slot) {
+    if (slot != kKept) cache.erase(slot);
+  }
+  cache.set_capacity(10);
+  cache.release_memory();
+  EXPECT_EQ(cache.slots(), kKept + 1);
+  EXPECT_EQ(cache.value(cache.find(Key{kKept}))[0], 1);
+  uint32_t released = 0;
+  for (uint32_t slot = 0; slot < kRows; ++slot) {
+    ASSERT_EQ(cache.entry(slot).state == table::CacheEntry::State::free, slot != kKept);
+    released += cache.value(slot)[0] == 0;
+  }
+  EXPECT_GT(released, kRows / 2);
+  EXPECT_LT(cache.find_or_insert(Key{0}, {}), 10U);
 }
 
 }  // namespace

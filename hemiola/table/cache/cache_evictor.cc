@@ -124,8 +124,17 @@ void CacheEvictor::drop(uint32_t slot) {
 }
 
 void CacheEvictor::finish() {
+  if (std::exchange(last_capacity_, cache_.capacity()) > cache_.capacity()) shrink();
   if (cache_.size() >= size_of_next_search_) evict();
   notify_owners();
+}
+
+void CacheEvictor::shrink() {
+  for (auto slot = static_cast<uint32_t>(cache_.capacity()); slot < cache_.slots(); ++slot) {
+    const CacheEntry& copy = cache_.entry(slot);
+    if (copy.state != CopyKind::free && can_drop(copy)) drop(slot);
+  }
+  cache_.release_memory();
 }
 
 void CacheEvictor::evict() {

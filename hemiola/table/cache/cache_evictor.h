@@ -49,6 +49,8 @@ class CacheEvictor {
   void schedule(uint32_t slot, int64_t tick);
   void drop(uint32_t slot);
   void evict();
+  // Drops the copies in slots beyond the capacity, so that other caches can have their memory.
+  void shrink();
 
   Context& context_;
   NodeTable& table_;
@@ -59,6 +61,7 @@ class CacheEvictor {
   int64_t ticks_ = 0;
   // Slots to review, by tick. A slot may hold a different row by then, which does no harm.
   std::map<int64_t, std::vector<uint32_t>> reviews_;
+  size_t last_capacity_ = cache_.capacity();
   uint32_t hand_ = 0;  // the slot at which the CLOCK algorithm has stopped
   // finish() evicts only from this size on, to avoid repeated searches while all copies are in use.
   size_t size_of_next_search_ = 0;

@@ -18,7 +18,11 @@ constexpr double kMinHotUses = 4;
 
 HotRows::HotRows(uint32_t wanted, size_t limit)
     : by_threshold_(wanted == Placement::kByThreshold),
-      max_hot_rows_(std::min(by_threshold_ ? kMaxHotRowsByThreshold : wanted, limit)) {}
+      wanted_(by_threshold_ ? kMaxHotRowsByThreshold : wanted) {
+  set_limit(limit);
+}
+
+void HotRows::set_limit(size_t limit) { max_hot_rows_ = std::min(wanted_, limit); }
 
 void HotRows::count(std::span<const Key> keys) {
   const size_t counters = std::max(kMinCounters, kCountersPerHotRow * max_hot_rows_);

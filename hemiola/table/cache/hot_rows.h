@@ -18,6 +18,7 @@ class HotRows {
   // Chooses the `wanted` most used rows or, with Placement::kByThreshold, up to 16,384 that reach
   // kHotThreshold. There are never more than `limit`.
   HotRows(uint32_t wanted, size_t limit);
+  void set_limit(size_t limit);
 
   void count(std::span<const Key> keys);
   void tick() { ++clocks_; }
@@ -40,7 +41,8 @@ class HotRows {
   void lower_counts(uint32_t subtrahend, uint32_t divisor);
 
   const bool by_threshold_;
-  const size_t max_hot_rows_;
+  const size_t wanted_;
+  size_t max_hot_rows_ = 0;
   KeyIndex counts_;
   KeyIndex hot_;          // used as a set
   double clocks_ = 0;     // the number of steps, which decays like the counts

@@ -1,5 +1,6 @@
 #include "hemiola/table/cache/row_cache.h"
 
+#include <algorithm>
 #include <bit>
 
 namespace hemiola::table {
@@ -41,6 +42,7 @@ void RowCache::find(std::span<const Key> keys, std::vector<uint32_t>& slots) con
 }
 
 uint32_t RowCache::find_or_insert(Key key, NodeId owner) {
+  ++requests_;
   const uint32_t next = free_slots_.empty() ? slots_ : free_slots_.back();
   const uint32_t slot = index_.find_or_insert(key, next);
   if (slot != next) return slot;
@@ -63,6 +65,21 @@ void RowCache::erase(uint32_t slot) {
   entry(slot).state = CacheEntry::State::free;
   entry(slot).dirty = false;
   free_slots_.push_back(slot);
+}
+
+void RowCache::release_memory() {
+  bool is_chunk_free = true;
+  for (uint32_t slot = slots_; slot-- > capacity_;) {
+    const bool is_free = entry(slot).state == CacheEntry::State::free;
+    if (is_free && slot + 1 == slots_) --slots_;
+    is_chunk_free &= is_free;
+    if ((slot & mask_) == 0 && std::exchange(is_chunk_free, true))
+      pool_.release_pages(chunks_[slot >> shift_]);
+  }
+  std::erase_if(free_slots_, [&](uint32_t slot) { return slot >= slots_; });
+  // The released slots are reused last.
+  std::ranges::partition(free_slots_, [&](uint32_t slot) { return slot >= capacity_; });
+  index_.shrink();
 }
 
 }  // namespace hemiola::table

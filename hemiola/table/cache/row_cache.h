@@ -12,6 +12,7 @@
 #include <atomic>
 #include <memory>
 #include <shared_mutex>
+#include <utility>
 #include <vector>
 
 #include "hemiola/table/cache/push_log.h"
@@ -22,7 +23,7 @@ namespace hemiola::table {
 
 struct alignas(16) CacheEntry {
   enum class State : uint8_t {
-    free,
+    free,     // must be 0, which is what released memory reads as
     invalid,  // the copy must be fetched before it is read
     temporary,
     subscribed,
@@ -63,9 +64,15 @@ class RowCache {
   // `row_length` is in floats and `capacity` in rows.
   RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
 
+  // Only the event loop may call these three.
   size_t capacity() const { return capacity_; }
+  void set_capacity(size_t rows) { capacity_ = rows; }
+  // Returns the number of calls of find_or_insert() since the last call.
+  size_t take_requests() { return std::exchange(requests_, 0); }
+
   size_t size() const { return index_.size(); }
-  size_t bytes() const { return size() * bytes_per_row(row_length_, with_base_); }
+  size_t bytes_per_row() const { return bytes_per_row(row_length_, with_base_); }
+  size_t bytes() const { return size() * bytes_per_row(); }
   bool has_bases() const { return with_base_; }
 
   [[nodiscard]] std::shared_lock<std::shared_mutex> lock_shared() const {
@@ -112,6 +119,8 @@ class RowCache {
   // Makes an invalid entry if the key has none.
   uint32_t find_or_insert(Key key, NodeId owner);
   void erase(uint32_t slot);
+  // Returns the memory of the free slots from capacity() on. Their entries still read as free.
+  void release_memory();
   void set_round(NodeId owner, Clock clock) { rounds_[owner.value] = clock; }
 
   // All slots below this number have entries, some of which are free.
@@ -120,7 +129,8 @@ class RowCache {
  private:
   const uint32_t row_length_;
   const bool with_base_;
-  const size_t capacity_;
+  size_t capacity_;
+  size_t requests_ = 0;
   const size_t stride_;          // the floats of a value together with its base
   const size_t slot_bytes_;      // an entry, followed by its value and its base
   const uint32_t shift_, mask_;  // split a slot into a chunk and a position in it

@@ -33,11 +33,15 @@ void ChunkPool::free(void* chunk) {
     slabs_.clear();
     return free_.clear();
   }
+  release_pages(chunk);
+  free_.push_back(chunk);
+}
+
+void ChunkPool::release_pages(void* chunk) {
   const auto* const at = static_cast<std::byte*>(chunk);
   for (const Arena<std::byte>& slab : slabs_) {
     if (at < slab.data() || at >= slab.data() + slab.size()) continue;
-    slab.release(static_cast<size_t>(at - slab.data()), bytes_);
-    return free_.push_back(chunk);
+    return slab.release(static_cast<size_t>(at - slab.data()), bytes_);
   }
 }
 

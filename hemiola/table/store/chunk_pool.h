@@ -16,6 +16,8 @@ class ChunkPool {
   // Returns a chunk, whose content is unspecified.
   void* allocate();
   void free(void* chunk);
+  // The chunk stays allocated, but any of its bytes may become 0.
+  void release_pages(void* chunk);
 
  private:
   const size_t bytes_;

@@ -1,11 +1,12 @@
 #include "hemiola/table/store/key_index.h"
 
+#include <bit>
 #include <utility>
 
 namespace hemiola::table {
 
 uint32_t& KeyIndex::find_or_insert(Key key, uint32_t initial) {
-  if (5 * size_ >= 3 * cells_.size()) grow();
+  if (5 * size_ >= 3 * cells_.size()) rehash(2 * cells_.size());
   Cell& cell = cells_[position_of(key)];
   if (cell.value == kAbsent) {
     cell = {key, initial};
@@ -29,8 +30,13 @@ void KeyIndex::erase(Key key) {
   --size_;
 }
 
-void KeyIndex::grow() {
-  const std::vector<Cell> old = std::exchange(cells_, std::vector<Cell>(2 * cells_.size()));
+void KeyIndex::shrink() {
+  const size_t cells = std::bit_ceil(2 * size_ + 8);
+  if (cells < cells_.size()) rehash(cells);
+}
+
+void KeyIndex::rehash(size_t cells) {
+  const std::vector<Cell> old = std::exchange(cells_, std::vector<Cell>(cells));
   for (const Cell& cell : old) {
     if (cell.value != kAbsent) cells_[position_of(cell.key)] = cell;
   }

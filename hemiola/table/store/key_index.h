@@ -24,6 +24,8 @@ class KeyIndex {
   uint32_t& find_or_insert(Key key, uint32_t initial);
   // Does nothing if the key is absent.
   void erase(Key key);
+  // Frees memory if most cells are empty.
+  void shrink();
   void clear() {
     cells_.assign(cells_.size(), {});
     size_ = 0;
@@ -51,7 +53,7 @@ class KeyIndex {
     while (cells_[at].value != kAbsent && cells_[at].key != key) at = after(at);
     return at;
   }
-  void grow();
+  void rehash(size_t cells);
 
   std::vector<Cell> cells_ = std::vector<Cell>(8);
   size_t size_ = 0;
