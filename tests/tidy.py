@@ -164,6 +164,10 @@ EXCEPTIONS = {
     "hemiola/table/access/rotated_access.cc":
         "needs other nodes: tests/tables/placement_sweep_test.cc",
     "hemiola/table/access/row_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/access/sharded_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/access/step_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/access/step_rows.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/cache/owner_links.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/cache/cache_evictor.cc": "needs other nodes: tests/tables/table_scale_test.cc",
     "hemiola/table/cache/row_cache.cc": "needs other nodes: tests/tables/table_scale_test.cc",
     "hemiola/table/cache/row_fetcher.cc": "needs other nodes: tests/tables/sweep_test.cc",

@@ -6,6 +6,12 @@
 
 namespace hemiola {
 
+struct RowPair {
+  float* to;
+  const float* from;
+};
+
+// Each kernel handles a list of rows, and prefetches the later ones.
 struct OptimizerKernels {
   static const OptimizerKernels baseline, avx2, avx512;
 
@@ -13,10 +19,13 @@ struct OptimizerKernels {
   struct Constants {
     float learning_rate, step_size, weight_decay, epsilon, beta1, beta2;
   };
-  using Kernel = void (*)(const Constants& constants, float* row, const float* gradient,
+  using Kernel = void (*)(const Constants& constants, const RowPair* rows, size_t count,
                           size_t dim);
 
   Kernel sgd, adagrad, rowwise_adagrad, adam;
+  void (*copy)(const RowPair* rows, size_t count, size_t dim);
+  void (*sum)(float* const* sums, const unsigned* places, const float* rows, size_t count,
+              size_t dim);
 };
 
 }  // namespace hemiola

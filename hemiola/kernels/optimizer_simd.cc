@@ -91,17 +91,18 @@ HEMIOLA_INLINE float sum_of_squares(float weight_decay, const float* values, con
   return sum;
 }
 
-void sgd(const Constants& c, float* row, const float* gradient, size_t dim) {
+HEMIOLA_INLINE void sgd(const Constants& c, float* row, const float* gradient, size_t dim) {
   SgdUpdate part{c.learning_rate, c.weight_decay, row, gradient};
   sweep<kWidth>(dim, 0, part);
 }
 
-void adagrad(const Constants& c, float* row, const float* gradient, size_t dim) {
+HEMIOLA_INLINE void adagrad(const Constants& c, float* row, const float* gradient, size_t dim) {
   AdaGrad part{c, row, row + dim, gradient};
   sweep<kWidth>(dim, 0, part);
 }
 
-void rowwise_adagrad(const Constants& c, float* row, const float* gradient, size_t dim) {
+HEMIOLA_INLINE void rowwise_adagrad(const Constants& c, float* row, const float* gradient,
+                                    size_t dim) {
   const float squares = sum_of_squares(c.weight_decay, row, gradient, dim);
   const float sum = row[dim] + squares / static_cast<float>(dim);
   row[dim] = sum;
@@ -110,14 +111,64 @@ void rowwise_adagrad(const Constants& c, float* row, const float* gradient, size
   sweep<kWidth>(dim, 0, part);
 }
 
-void adam(const Constants& c, float* row, const float* gradient, size_t dim) {
+HEMIOLA_INLINE void adam(const Constants& c, float* row, const float* gradient, size_t dim) {
   Adam part{c, row, row + dim, row + 2 * dim, gradient};
   sweep<kWidth>(dim, 0, part);
+}
+
+constexpr size_t kRowsAhead = 12;
+
+// The processor prefetches the rest of a long row by itself.
+HEMIOLA_INLINE void fetch_row(const float* row, size_t floats) {
+  fetch<1>(row, floats < 128 ? floats : 128);
+  __builtin_prefetch(row + floats - 1);
+}
+
+// A row has kVectors * dim + kScalars floats.
+template <auto update, size_t kVectors, size_t kScalars = 0>
+void update_rows(const Constants& constants, const RowPair* rows, size_t count, size_t dim) {
+  const Constants c = constants;
+  for (size_t i = 0; i < count; ++i) {
+    if (i + kRowsAhead < count) fetch_row(rows[i + kRowsAhead].to, kVectors * dim + kScalars);
+    update(c, rows[i].to, rows[i].from, dim);
+  }
+}
+
+void copy_rows(const RowPair* rows, size_t count, size_t dim) {
+  for (size_t i = 0; i < count; ++i) {
+    if (i + kRowsAhead < count) fetch_row(rows[i + kRowsAhead].from, dim);
+    CopyPart part{rows[i].to, rows[i].from};
+    sweep<kWidth>(dim, 0, part);
+  }
+}
+
+struct AddToSum {
+  RowPair row;
+
+  template <size_t W>
+  HEMIOLA_INLINE void run(size_t i) {
+    HEMIOLA_LOAD(W, sum, row.to + i);
+    HEMIOLA_LOAD(W, x, row.from + i);
+    HEMIOLA_STORE(W, row.to + i, sum + x);
+  }
+};
+
+void sum_rows(float* const* sums, const unsigned* places, const float* rows, size_t count,
+              size_t dim) {
+  for (size_t i = 0; i < count; ++i) {
+    AddToSum part{{sums[places[i]], rows + i * dim}};
+    sweep<kWidth>(dim, 0, part);
+  }
 }
 
 }  // namespace
 
 constinit const OptimizerKernels OptimizerKernels::HEMIOLA_SIMD = {
-    hemiola::sgd, hemiola::adagrad, hemiola::rowwise_adagrad, hemiola::adam};
+    update_rows<hemiola::sgd, 1>,
+    update_rows<hemiola::adagrad, 2>,
+    update_rows<hemiola::rowwise_adagrad, 1, 1>,
+    update_rows<hemiola::adam, 3>,
+    copy_rows,
+    sum_rows};
 
 }  // namespace hemiola

@@ -102,8 +102,9 @@ TEST(RowOptimizers, All_instruction_sets_give_the_same_bits) {
     std::vector<float> row = random_floats(random, dim);
     row.resize(3 * dim);
     for (int step = 0; step < 10; ++step) {
-      kernel({0.1F, 0.03F, 0.01F, 1e-8F, 0.9F, 0.999F}, row.data(),
-             random_floats(random, dim).data(), dim);
+      const std::vector<float> gradient = random_floats(random, dim);
+      const RowPair pair{row.data(), gradient.data()};
+      kernel({0.1F, 0.03F, 0.01F, 1e-8F, 0.9F, 0.999F}, &pair, 1, dim);
     }
     return row;
   };

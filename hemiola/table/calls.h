@@ -4,6 +4,8 @@
 // membership changes first, the Client moves the rest into the TableSet, so no update is lost.
 #pragma once
 
+#include <atomic>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -14,6 +16,19 @@
 #include "hemiola/table/store/row_format.h"
 
 namespace hemiola::table {
+
+// A pull from one owner that bypasses the cache. It may outlive the step that made it.
+struct RowRequest {
+  TableId table;
+  NodeId owner;
+  Clock needed;
+  std::vector<Key> keys;
+  // The event loop writes the following, and leaves them to the worker by setting `is_answered`.
+  MutableBytes rows{0};
+  Clock complete;  // as in RowsHead
+  uint64_t applied = 0;
+  std::atomic<bool> is_answered{false};
+};
 
 struct TableCall : Call {
   enum class Operation : uint8_t {
@@ -32,9 +47,11 @@ struct TableCall : Call {
   Operation operation;
   Clock clock;                    // of the worker
   NodeId waited_for{UINT32_MAX};  // out: the node that the call waited for, for statistics
+  // Sent first, whatever the operation.
+  std::vector<std::shared_ptr<RowRequest>> requests;
 };
 
-class DistinctKeys;
+struct KeyBatch;
 
 // A pull may subscribe to rows, which creates them. A look-up takes only temporary copies, and so
 // never creates a row of a sparse table.
@@ -51,11 +68,13 @@ struct FetchCall : TableCall {
   std::vector<Key> keys;  // rows to cache, or the partitions of a rotated table
   // Rows of this node whose leases must end before the call is done.
   std::vector<Key> leased_out;
+  // If the table bypasses the cache, the call only waits for these, and `keys` serves measurements.
+  std::vector<const RowRequest*> awaited;
   // Fetches from other tables. They are not posted, but handled with this call, so that their
   // requests share frames. This call is done when all are.
   std::vector<FetchCall*> companions;
   // The keys as the program passed them, only for measurements. It may be null.
-  const DistinctKeys* requested = nullptr;
+  const KeyBatch* requested = nullptr;
 
   // Out, for each of `keys`: the row, and its slot in the cache, which is pinned.
   std::vector<float*> rows;
@@ -64,18 +83,25 @@ struct FetchCall : TableCall {
   size_t missing = 0;  // how many rows or partitions the call still waits for
 };
 
-// Updates of rows that other nodes own; each key at most once.
+// Updates of rows that one other node owns; each key at most once.
 struct RemoteUpdates {
+  const float* update(size_t i, size_t length) const {
+    return reinterpret_cast<const float*>(values.data()) + i * length;
+  }
+
+  NodeId owner;
   std::vector<Key> keys;
-  std::vector<float> values;  // the updates in the order of `keys`; may be longer than needed
+  Bytes values;
   OptimizerStep step;
+  // Out, if the table bypasses the cache: PushHead::number, once the updates have been sent.
+  std::atomic<uint64_t> number{UINT64_MAX};
 };
 
 struct TablePush {
-  bool empty() const { return remote.keys.empty() && owned.empty(); }
+  bool empty() const { return remote.empty() && owned.empty(); }
 
   TableId table;
-  RemoteUpdates remote;
+  std::vector<std::shared_ptr<RemoteUpdates>> remote;
   std::vector<OwnedRow> owned;  // rows of this node that the worker has changed itself
 };
 

@@ -8,6 +8,7 @@
 #include "hemiola/error.h"
 #include "hemiola/table/access/rotated_access.h"
 #include "hemiola/table/access/row_access.h"
+#include "hemiola/table/access/step_access.h"
 
 namespace hemiola {
 
@@ -30,6 +31,8 @@ Client::Client(TableSet& tables, WorkerPort& port)
     stats.waited_for.resize(tables.place().nodes);
     if (tables[id].rotated) {
       access_.push_back(std::make_unique<table::RotatedAccess>(tables[id], *calls_, stats));
+    } else if (tables[id].policy.bypasses_cache()) {
+      access_.push_back(std::make_unique<table::StepAccess>(tables, tables[id], *calls_, stats));
     } else {
       access_.push_back(std::make_unique<table::RowAccess>(tables, tables[id], *calls_, stats));
     }
@@ -60,36 +63,35 @@ table::ReadTime Client::read_time(TableId table) const {
 
 void Client::pull(TableId table, std::span<const Key> keys, std::span<float> out,
                   table::ReadKind kind) {
-  pull(std::array{Read{table, keys, out}}, kind);
+  table::KeyBatch& batch = batch_of(table, keys);
+  const TableSpec& spec = tables_.options(table).spec;
+  if (keys.empty() && out.empty()) return;
+  if (keys.empty() || out.empty() || out.size() % keys.size() != 0 ||
+      out.size() / keys.size() > spec.row_length) {
+    throw Error(fmt::format(
+        "cannot pull {} floats for {} rows of table `{}`, whose rows have {} floats each",
+        out.size(), keys.size(), spec.name, spec.row_length));
+  }
+  // Each row is pulled to the first position of its key, and copied from there to the others.
+  positions_.resize(batch.keys.size());
+  for (size_t i = keys.size(); i-- > 0;) positions_[batch.places[i]] = static_cast<uint32_t>(i);
+  const table::RowTargets firsts{out.data(), out.size() / keys.size(), positions_};
+  pull(std::array{Read{table, &batch, firsts}}, kind);
+  const size_t repeated = keys.size() - batch.keys.size();
+  repetitions_.resize(repeated);
+  for (size_t i = 0, count = 0; count < repeated; ++i) {
+    repetitions_[count] = {&out[i * firsts.columns], firsts[batch.places[i]]};
+    count += positions_[batch.places[i]] != i;
+  }
+  copy_rows(repetitions_, firsts.columns);
 }
 
 void Client::pull(std::span<const Read> reads, table::ReadKind kind) {
   fetches_.clear();
-  for (const auto& [table, keys, out] : reads) {
-    table::TableAccess& rows = access(table, keys);
-    const TableSpec& spec = tables_.options(table).spec;
-    if (keys.empty() && out.empty()) continue;
-    if (keys.empty() || out.empty() || out.size() % keys.size() != 0 ||
-        out.size() / keys.size() > spec.row_length) {
-      throw Error(fmt::format(
-          "cannot pull {} floats for {} rows of table `{}`, whose rows have {} floats each",
-          out.size(), keys.size(), spec.name, spec.row_length));
-    }
-    table::FetchCall* const fetch =
-        rows.begin_pull(read_time(table), kind, keys, {out.data(), out.size() / keys.size()});
-    if (fetch != nullptr) fetches_.push_back(fetch);
+  for (const auto& [table, batch, out] : reads) {
+    if (auto* fetch = access_[table.value]->begin_pull(read_time(table), kind, *batch, out))
+      fetches_.push_back(fetch);
   }
-  finish_pulls();
-}
-
-void Client::pull_to(TableId table, std::span<const Key> keys, table::RowTargets out) {
-  table::TableAccess& rows = access(table, keys);
-  if (keys.empty()) return;
-  fetches_.assign(1, rows.begin_pull(read_time(table), table::ReadKind::pull, keys, out));
-  if (fetches_[0] != nullptr) finish_pulls();
-}
-
-void Client::finish_pulls() {
   while (!fetches_.empty()) {
     calls_->fetch(fetches_, clock_);
     for (table::FetchCall*& fetch : fetches_) fetch = access_[fetch->table.value]->continue_pull();
@@ -116,7 +118,7 @@ void Client::push(std::span<const Update> pushes) {
     }
     has_strict_updates_ |= tables_.options(table).staleness.strict;
     if (keys.empty()) continue;
-    rows.prepare_push(read_time(table), keys);
+    rows.prepare_push(read_time(table), keys, updates);
     reports |= rows.reports_pushes();
   }
   table::PushCall* const call =
@@ -124,8 +126,7 @@ void Client::push(std::span<const Update> pushes) {
   for (size_t i = 0; i < pushes.size(); ++i) {
     const auto& [table, keys, updates, step] = pushes[i];
     table::TableAccess& rows = *access_[table.value];
-    if (!keys.empty())
-      rows.push(keys, updates, step, rows.reports_pushes() ? &call->parts[i] : nullptr);
+    if (!keys.empty()) rows.push(step, rows.reports_pushes() ? &call->parts[i] : nullptr);
   }
   if (call && !std::ranges::all_of(call->parts, &table::TablePush::empty))
     calls_->post(*call, clock_);
@@ -160,8 +161,8 @@ float* Client::row(TableId table, Key key, Access how) {
   return pointer;
 }
 
-table::DistinctKeys& Client::distinct_keys(TableId table) {
-  return access_[table.value]->distinct_keys();
+table::KeyBatch& Client::batch_of(TableId table, std::span<const Key> keys) {
+  return access(table, keys).batch_of(keys);
 }
 
 Latches& Client::latches(TableId table) { return *tables_[table].latches; }
@@ -177,15 +178,17 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
 }
 
 void Client::intend(std::span<const Use> uses, Clock first, Clock last) {
+  // Intents for later clocks are passed on with the next tick.
+  const bool is_urgent = first <= clock_ + 1;
   const size_t before = intents_.size();
   for (const auto& [table, keys] : uses) {
     table::TableAccess& rows = access(table, keys);
     if (tables_[table].is_local || last <= clock_ || keys.empty()) continue;
-    intents_.push_back({table, first, last, rows.keys_to_announce(keys)});
+    intents_.push_back({table, first, last, rows.announce(keys, std::max(first, clock_))});
     if (intents_.back().keys.empty()) intents_.pop_back();
+    if (is_urgent) rows.request_announced(read_time(table));
   }
-  // Intents for later clocks are passed on with the next tick.
-  if (intents_.size() == before || first > clock_ + 1) return;
+  if (!is_urgent || (intents_.size() == before && !calls_->has_requests())) return;
   table::IntendCall& call = calls_->next_intend();
   call.intents.swap(intents_);
   calls_->post(call, clock_);
@@ -249,6 +252,8 @@ void Client::tick() {
   clock_ = Clock{std::min(clock_.value + 1, kLastClock)};
   if (tables_.ticks_are_local()) return;
   table::FlushCall& call = prepare_flush(TableCall::Operation::tick);
+  for (TableId id{0}; id.value < access_.size(); ++id.value)
+    access_[id.value]->request_announced(read_time(id));
   call.intents.swap(intents_);
   calls_->post(call, clock_);
   // The event loop publishes the slowest clock only after the rows that it covers, so a worker that

@@ -23,7 +23,6 @@ namespace hemiola {
 
 namespace table {
 class CallPoster;
-class DistinctKeys;
 class TableAccess;
 struct ReadTime;
 }  // namespace table
@@ -41,13 +40,9 @@ class Client final : public SampledRows {
   Clock clock() const { return clock_; }
   TableSet& tables() { return tables_; }
 
-  // `out` may have room for whole rows or only for their first columns. Keys may repeat, but
-  // distinct keys are cheaper.
+  // `out` may have room for whole rows or only for their first columns. Keys may repeat.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out,
             table::ReadKind kind = table::ReadKind::pull);
-  // The same with a separate destination address for each row. REQUIRES: the rows have at least
-  // `out.columns` floats.
-  void pull_to(TableId table, std::span<const Key> keys, table::RowTargets out);
   // `updates` has a whole row for each key or, if the table has an optimizer, a gradient without
   // the columns of its state. Keys may repeat. This worker sees the result at once, and others at
   // the latest when the staleness bound or a barrier requires it. A call that throws changes
@@ -58,8 +53,8 @@ class Client final : public SampledRows {
   // The same for several tables, whose requests then share frames. REQUIRES: no table occurs twice.
   struct Read {
     TableId table;
-    std::span<const Key> keys;
-    std::span<float> out;
+    table::KeyBatch* batch;  // from batch_of()
+    table::RowTargets out;   // for batch->keys
   };
   struct Update {
     TableId table;
@@ -70,9 +65,8 @@ class Client final : public SampledRows {
   void pull(std::span<const Read> reads, table::ReadKind kind);
   void push(std::span<const Update> pushes);
 
-  // For use before a pull. prefetch() and push() can reuse its result, which is valid until the
-  // next call of either.
-  table::DistinctKeys& distinct_keys(TableId table);
+  // The result is valid until the next call with keys of this table.
+  table::KeyBatch& batch_of(TableId table, std::span<const Key> keys);
 
   // The pointers are valid until the next tick(), barrier(), request_safe_point(), release_rows()
   // or change of a reservation. With Access::write, whatever is added to a row counts as pushed;
@@ -152,8 +146,6 @@ class Client final : public SampledRows {
   // Also validates the arguments.
   table::TableAccess& access(TableId table, std::span<const Key> keys) const;
   table::ReadTime read_time(TableId table) const;
-  // Waits for the requests for rows in `fetches_`, and for any further ones that they lead to.
-  void finish_pulls();
   table::FlushCall& prepare_flush(table::TableCall::Operation operation);
 
   TableSet& tables_;
@@ -165,6 +157,8 @@ class Client final : public SampledRows {
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table
   std::vector<table::Intent> intents_;      // from intend(), not yet passed to the state machine
   std::vector<table::FetchCall*> fetches_;  // that the current pull waits for
+  std::vector<uint32_t> positions_;         // scratch space
+  std::vector<RowPair> repetitions_;        // likewise
   SamplerSet samplers_;
 };
 

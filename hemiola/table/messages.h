@@ -2,8 +2,8 @@
 // each exactly once, and those of one sender in order.
 //
 // The comment on each kind begins with its contents. A "list" is a count followed by the elements.
-// "Keys" and "records" fill the rest of the section. A record is a key followed by a row or an
-// update (store/row_format.h).
+// "Keys" and "records" fill the rest of the section. A record is a key followed by a row
+// (store/row_format.h).
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ enum class Section : uint16_t {
 
   // From a node that uses rows (cache/) to their owner (owner/)
   pull,         // PullHead, keys
-  push,         // PushHead, records
+  push,         // PushHead, updates, then their keys unless it names a pull
   unsubscribe,  // keys whose copies the sender has dropped
   released,     // keys of recalled leases that the sender has ended, after sending its changes
   credit,       // nothing: a worker of the sender has ended a step, so more refreshes may follow
@@ -100,6 +100,7 @@ struct PushHead {
   Clock clock;          // `bsp strict` applies pushes in the order of (clock, worker)
   WorkerId worker;
   OptimizerStep step;
+  uint64_t pull = 0;  // if not 0, the keys are those of the pull with this PullHead::request
 };
 
 // An owner's acknowledgement of a node's pushes. Both fields are values of PushHead::number.

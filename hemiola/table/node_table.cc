@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "hemiola/table/frames.h"
+
 namespace hemiola::table {
 
 NodeTable::NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows)
@@ -17,10 +19,42 @@ NodeTable::NodeTable(TableId table_id, const TableOptions& table_options, size_t
   }
 }
 
-void NodeTable::leave_unreported(std::span<const OwnedRow> owned, RemoteUpdates remote) {
+size_t NodeTable::keys_per_section() const {
+  return kSectionBytes / format.float_form().bytes() + 1;
+}
+
+void NodeTable::apply(UpdateKind kind, OptimizerStep step, std::span<const OwnedRow> rows,
+                      const float* updates) {
+  const size_t length = format.form_of(kind).row_length();
+  if (format.adds()) {
+    for (size_t i = 0; i < rows.size(); ++i) {
+      if (i + kPrefetchDistance < rows.size())
+        prefetch_row(rows[i + kPrefetchDistance].values, length);
+      if (rows[i].values == nullptr) continue;
+      const LatchGuard guard(*latches, rows[i].values);
+      format.apply(kind, step, rows[i].values, updates + i * length);
+    }
+    return;
+  }
+  std::array<RowPair, 512> pairs;  // a longer run would hold its lock too long
+  for (size_t i = 0; i < rows.size();) {
+    const uint32_t lock = lock_of(rows[i].partition);
+    size_t count = 0;
+    for (; i < rows.size() && count < pairs.size() && lock_of(rows[i].partition) == lock; ++i) {
+      pairs[count] = {rows[i].values, updates + i * length};
+      count += rows[i].values != nullptr;
+    }
+    std::unique_lock guard(locks[lock], std::defer_lock);
+    if (latches->needed()) guard.lock();
+    format.apply(kind, step, std::span(pairs).first(count));
+  }
+}
+
+void NodeTable::leave_unreported(std::span<const OwnedRow> owned,
+                                 std::span<const std::shared_ptr<RemoteUpdates>> remote) {
   const std::lock_guard guard(unreported.mutex);
   unreported.owned.insert(unreported.owned.end(), owned.begin(), owned.end());
-  if (!remote.keys.empty()) unreported.remote.push_back(std::move(remote));
+  unreported.remote.insert(unreported.remote.end(), remote.begin(), remote.end());
 }
 
 uint64_t load_partition(Partition& partition, uint32_t number, const TableSpec& spec,

@@ -3,6 +3,7 @@
 // table has `rotated`.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <memory>
 #include <mutex>
@@ -41,6 +42,18 @@ struct NodeTable {
 
   NodeId owner_of(Key key) const { return owners[store->partitioning().partition_of(key)]; }
 
+  // The most keys in one pull or push.
+  size_t keys_per_section() const;
+
+  // Applies the i-th of `updates`, which are not compressed, to rows[i] if that exists. Any thread
+  // may call it.
+  void apply(UpdateKind kind, OptimizerStep step, std::span<const OwnedRow> rows,
+             const float* updates);
+  // Rows that nobody changes through pointers need no latch each. Their partitions share a few
+  // locks, by which KeyBatcher sorts the keys.
+  static constexpr uint32_t kMaxLocks = 16;
+  uint32_t lock_of(uint32_t partition) const { return partition * lock_count >> kPartitionBits; }
+
   const TableId id;
   const TableOptions& options;
   const RowFormat format;
@@ -57,6 +70,8 @@ struct NodeTable {
   std::vector<NodeId> owners;  // by partition: its current owner; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
   std::unique_ptr<Latches> latches;
+  uint32_t lock_count = 1;
+  std::array<std::mutex, kMaxLocks> locks;
   // Whether workers bypass the event loop, because this node is the only one and has all rows. It
   // is false for a rotated table, and for a strict table with several workers.
   bool is_local = false;
@@ -65,11 +80,12 @@ struct NodeTable {
 
   // Keeps the changes that workers could not pass to the event loop before the generation ended,
   // for RowService::end_generation().
-  void leave_unreported(std::span<const OwnedRow> owned, RemoteUpdates remote);
+  void leave_unreported(std::span<const OwnedRow> owned,
+                        std::span<const std::shared_ptr<RemoteUpdates>> remote = {});
   struct Unreported {
     std::mutex mutex;
     std::vector<OwnedRow> owned;
-    std::vector<RemoteUpdates> remote;
+    std::vector<std::shared_ptr<RemoteUpdates>> remote;
   } unreported;
 };
 

@@ -45,6 +45,12 @@ inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Ke
   for (const Key key : keys) to = format.put_key(key, to);
 }
 
+inline void decode_rows(const RowForm& form, std::span<const std::byte> rows, float* to) {
+  if (!form.lossy()) std::memcpy(to, rows.data(), rows.size());
+  for (size_t at = 0; form.lossy() && at < rows.size(); at += form.bytes(), to += form.row_length())
+    form.decode(&rows[at], to);
+}
+
 // Collects keys for several nodes, and sends each its list in one section.
 class KeyLists {
  public:

@@ -19,10 +19,10 @@ constexpr size_t kExpiryBytesPerCall = size_t{16} << 20;
 
 RowService::CacheParts::CacheParts(RowService& service, uint32_t number)
     : cache(*service.table_.caches[number]),
-      sender(service.context_, service.table_, cache),
+      sender(service.context_, service.table_, cache, service.links_),
       evictor(service.context_, service.table_, cache, sender, service.wanted_),
-      fetcher(service.context_, service.table_, number, sender, evictor, service.wanted_,
-              service.intents_) {}
+      fetcher(service.context_, service.table_, number, service.links_, sender, evictor,
+              service.wanted_, service.intents_) {}
 
 RowService::RowService(Context& context, NodeTable& table)
     : context_(context),
@@ -30,10 +30,11 @@ RowService::RowService(Context& context, NodeTable& table)
       intents_(context.place, table.policy.longest_lead()),
       wanted_(table.policy, table.options.placement,
               table.policy.fits() ? SIZE_MAX : table.cache_capacity),
-      finders_(context.place.participants(), RowFinder(*table.store)),
-      applier_(context, table, finders_,
+      links_(context, table),
+      pulls_(context.place.participants(), RecentPulls(context.place.nodes)),
+      applier_(context, table, pulls_,
                [this](auto rows, NodeId author) { note_changes(rows, author); }),
-      server_(context, table, wanted_, applier_.applied(), finders_),
+      server_(context, table, wanted_, applier_.applied(), pulls_),
       replicator_(context, table, applier_.applied()) {
   for (uint32_t number = 0; number < table.caches.size(); ++number) {
     caches_.push_back(std::make_unique<CacheParts>(*this, number));
@@ -56,7 +57,7 @@ void RowService::start() {
     replicator_.set_copies(handover_->other_copies(), !repairs_before_start_);
     handover_.reset();
     nodes_resending_ = context_.place.leaves() ? 0 : context_.place.participants();
-    return resend_log();
+    return links_.resend_log();
   }
   std::vector<OtherCopies> copies(table_.homes.size());
   for (uint32_t number = 0; number < copies.size() && context_.tables.copies() > 1; ++number) {
@@ -67,32 +68,6 @@ void RowService::start() {
   }
   replicator_.set_copies(std::move(copies), false);
   replicator_.start();
-}
-
-// Owners may have changed since a push was logged, so each push is split by the present owners.
-void RowService::resend_log() {
-  const RowFormat& format = table_.format;
-  for (PushLog::Push& push : table_.log.pushes_to_resend()) {
-    if (table_.options.sabotage == Sabotage::resend_skipped) break;
-    PushHead head = push.head;
-    head.resent = 1;
-    const size_t record_bytes = format.key_bytes() + format.form_of(head.kind).bytes();
-    std::map<NodeId, std::pair<Writer*, size_t>> sections;
-    for (size_t at = 0; at < push.records.size(); at += record_bytes) {
-      const std::byte* const record = push.records.data() + at;
-      const NodeId owner = table_.owner_of(format.get_key(record));
-      auto& [writer, bytes] = sections[owner];
-      if (writer == nullptr)
-        writer = &context_.frames.open(owner, Section::push, table_.id).put(head);
-      std::memcpy(writer->skip(record_bytes), record, record_bytes);
-      bytes += record_bytes;
-    }
-    for (const auto& [owner, section] : sections) table_.log.sent(push, owner, section.second);
-  }
-  table_.log.trim();
-  for (NodeId node{0}; node.value < context_.place.nodes; ++node.value) {
-    context_.frames.open(node, Section::resent, table_.id).put(table_.log.last_number());
-  }
 }
 
 bool RowService::is_ready_for_workers() const {
@@ -109,8 +84,8 @@ bool RowService::is_replicated() const {
 
 void RowService::end_generation() {
   if (!started_) return;
-  for (const RemoteUpdates& updates : std::exchange(table_.unreported.remote, {})) {
-    caches_[0]->sender.push(updates);
+  for (const auto& updates : std::exchange(table_.unreported.remote, {})) {
+    caches_[0]->sender.push(*updates);
     caches_[0]->sender.finish();
   }
   for (const auto& parts : caches_) {
@@ -178,6 +153,7 @@ bool RowService::handle_from_owner(const ReceivedSection& section) {
   }
   const auto head = section.kind == Section::rows ? reader.get<RowsHead>() : RowsHead{};
   if (!reader.ok() || head.cache >= caches_.size() || head.mode > CopyMode::refresh) return false;
+  if (table_.policy.bypasses_cache()) return links_.on_rows(section.from, head, rest_of(reader));
   CacheParts& parts = *caches_[head.cache];
   const auto guard = parts.cache.lock();
   bool is_well_formed = true;
@@ -227,6 +203,7 @@ void RowService::advance(Clock complete, bool at_barrier) {
 }
 
 void RowService::fetch(FetchCall& call) {
+  if (table_.policy.bypasses_cache()) return;
   CacheParts& parts = cache_of(call.worker);
   if (wanted_.hot_rows && call.kind == ReadKind::pull) wanted_.hot_rows->count(call.keys);
   server_.reclaim(call.leased_out, &call);
@@ -238,10 +215,10 @@ void RowService::fetch(FetchCall& call) {
 void RowService::push(const TableCall& call, TablePush& part) {
   UpdateSender& sender = cache_of(call.worker).sender;
   sender.set_author(call.worker, call.clock);
-  sender.push(part.remote);
+  for (const auto& updates : part.remote) sender.push(*updates);
   sender.finish();
   note_changes(part.owned, context_.place.self);
-  part.remote.keys.clear();
+  part.remote.clear();
   part.owned.clear();
 }
 

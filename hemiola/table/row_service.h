@@ -31,6 +31,7 @@ class RowService final : public TableService {
   void poll() override;
   void advance(Clock complete, bool at_barrier) override;
 
+  void request(std::shared_ptr<RowRequest> request) override { links_.request(std::move(request)); }
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::span<Intent> intents) override;
@@ -64,7 +65,6 @@ class RowService final : public TableService {
   bool handle_as_owner(const ReceivedSection& section);
   bool handle_from_owner(const ReceivedSection& section);
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
-  void resend_log();
   // The caller of the next three functions holds the cache's lock.
   void act_on_intents(WorkerId worker, Clock clock);
   void prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
@@ -75,7 +75,8 @@ class RowService final : public TableService {
   NodeTable& table_;
   Intents intents_;
   WantedRows wanted_;
-  std::vector<RowFinder> finders_;  // by requesting node
+  OwnerLinks links_;
+  std::vector<RecentPulls> pulls_;  // by requesting node
   PushApplier applier_;
   RowServer server_;
   Replicator replicator_;

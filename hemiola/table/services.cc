@@ -17,7 +17,8 @@ Services::Services(Context& context, std::vector<std::unique_ptr<TableService>> 
     : context_(context), services_(std::move(services)), statuses_(services_.size()) {
   use_all();
   for (TableId id{0}; id.value < size(); ++id.value) {
-    if (context.tables[id].policy.fits()) continue;
+    const CachePolicy& policy = context.tables[id].policy;
+    if (policy.fits() || policy.bypasses_cache()) continue;
     for (const auto& cache : context.tables[id].caches) cache_budget_.add(*cache);
   }
 }

@@ -149,6 +149,9 @@ TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start st
                                        previous->model().name == table.model().name;
     if (!continues_model_table) model_starts_.push_back(id.value);
     tables_.push_back(std::make_unique<table::NodeTable>(id, table, capacities[id.value]));
+    if (tables_.back()->policy.bypasses_cache())
+      step_bytes.budget +=
+          capacities[id.value] * table::RowCache::bytes_per_row(table.spec.row_length, false);
   }
   model_starts_.push_back(size());
   prepare_generation();
@@ -180,6 +183,8 @@ void TableSet::prepare_generation() {
     table->is_local =
         table->store && place_.nodes == 1 && (!options.staleness.strict || place_.workers() == 1);
     table->latches = std::make_unique<Latches>(options.locks_rows && place_.workers() > 1);
+    table->lock_count =
+        place_.workers_per_node > 1 && !table->format.adds() ? NodeTable::kMaxLocks : 1;
     table->relocations = 0;
     table->log.begin_generation(place_.nodes);
     table->caches.clear();
@@ -305,7 +310,7 @@ uint32_t TableSet::partition_count(TableId model_table) const {
 }
 
 TableSet::Memory TableSet::memory() const {
-  Memory memory;
+  Memory memory{.cache_bytes = step_bytes.used};
   for (const auto& table : tables_) {
     if (table->rotated) {
       const std::lock_guard guard(table->rotated->mutex);

@@ -114,6 +114,12 @@ class TableSet {
   // True if all tables are rotated and have no staleness bound.
   bool ticks_send_no_messages() const { return ticks_send_no_messages_; }
 
+  // The tables that bypass the cache pool their shares of it, for the StepRows of all workers.
+  struct StepMemory {
+    size_t budget = 0;
+    std::atomic<size_t> used{0};
+  } step_bytes;
+
   // The event loop publishes the following for the workers.
 
   // The clock of the slowest worker. This node's rows contain all updates of earlier clocks.

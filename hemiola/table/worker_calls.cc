@@ -11,8 +11,16 @@ using Operation = TableCall::Operation;
 
 constexpr Duration kLongWait = seconds(10);
 
-bool has_all_rows(const FetchCall& call) {
-  const auto is_served = [](const FetchCall* fetch) { return fetch->missing == 0; };
+bool is_served(FetchCall* fetch) {
+  for (; !fetch->awaited.empty(); fetch->awaited.pop_back()) {
+    if (fetch->awaited.back()->is_answered) continue;
+    fetch->waited_for = fetch->awaited.back()->owner;
+    return false;
+  }
+  return fetch->missing == 0;
+}
+
+bool has_all_rows(FetchCall& call) {
   return is_served(&call) && std::ranges::all_of(call.companions, is_served);
 }
 
@@ -32,6 +40,8 @@ std::span<Intent> sort_by_table(std::span<Intent> intents) {
 }  // namespace
 
 void WorkerCalls::handle(TableCall& call) {
+  for (const auto& request : std::exchange(call.requests, {}))
+    services_[request->table.value]->request(request);
   if (call.operation == Operation::fetch) {
     auto& fetch = static_cast<FetchCall&>(call);
     services_[fetch.table.value]->fetch(fetch);
@@ -112,10 +122,10 @@ void WorkerCalls::complete_calls() {
   });
 }
 
-bool WorkerCalls::may_complete(const TableCall& call) const {
+bool WorkerCalls::may_complete(TableCall& call) const {
   switch (call.operation) {
     case Operation::fetch:
-      return has_all_rows(static_cast<const FetchCall&>(call));
+      return has_all_rows(static_cast<FetchCall&>(call));
     case Operation::push:
     case Operation::release:
       return !services_.has_backlog();

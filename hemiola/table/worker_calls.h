@@ -40,7 +40,7 @@ class WorkerCalls {
   };
 
   void flush(FlushCall& call);
-  bool may_complete(const TableCall& call) const;
+  bool may_complete(TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;
 
   Context& context_;

@@ -13,6 +13,7 @@
 #include "hemiola/record/diagnosis.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/frames.h"
+#include "hemiola/table/node_table.h"
 #include "hemiola/table/state_machine.h"
 #include "hemiola/transfer/calls.h"
 
@@ -52,10 +53,9 @@ struct TableKind {
 };
 
 constexpr TableKind kTableKinds[] = {
-    {"static", "async"},           {"static", "bsp strict"},
-    {"intent", "async"},           {"nups", "essp(1)", true},
-    {"rotate", "async"},           {"static", "async", false, true},
-    {"static", "bsp", true, true}, {"rotate", "async", false, true}};
+    {"static", "async"},           {"static", "bsp strict"},   {"intent", "async"},
+    {"nups", "essp(1)", true},     {"rotate", "async"},        {"static", "async", false, true},
+    {"static", "bsp", true, true}, {"static", "ssp(1)", true}, {"rotate", "async", false, true}};
 
 // Node 0 of three. Unless it recovers, it has one operation of each kind in progress.
 class FuzzedNode {
@@ -98,6 +98,7 @@ class FuzzedNode {
   static TableSetup setup(const TableKind& kind) {
     TableOptions options;
     options.spec = {.name = "t", .rows = kind.sparse ? 0U : 8U, .row_length = 2};
+    if (kind.sparse) options.spec.optimizer = sgd(1);
     options.staleness = parse_staleness(kind.scheme);
     options.placement = parse_placement(kind.placement);
     return {.tables = {options}, .copies = 2, .cache_bytes = 1024};
@@ -110,14 +111,28 @@ class FuzzedNode {
     }
     intend_.intents.push_back({kTable, Clock{0}, Clock{100}, {Key{0}, remote[0], remote[1]}});
     on(CallPosted{&intend_});
-    push_.parts = {{kTable, {{remote[0], remote[2]}, std::vector<float>(4, 1), {}}, {}}};
-    if (!rotates) on(CallPosted{&push_});
+    if (!rotates) post_push(remote[0]);
     tick_.clock = Clock{1};
     tick_.uses.resize(1);
     on(CallPosted{&tick_});
     fetch_.clock = Clock{1};
     fetch_.keys = {remote[2], remote[3]};
     on(CallPosted{&fetch_});
+  }
+  void post_push(Key key) {
+    const auto updates = std::make_shared<table::RemoteUpdates>();
+    updates->owner = tables_[kTable].owner_of(key);
+    updates->keys = {key};
+    updates->values = Bytes::copy_of("12345678");
+    push_.parts = {{kTable, {updates}, {}}};
+    if (tables_[kTable].policy.bypasses_cache()) {
+      table::RowRequest& request =
+          *push_.requests.emplace_back(std::make_shared<table::RowRequest>());
+      request.owner = updates->owner;
+      request.keys = {key};
+      request.rows = MutableBytes(8);
+    }
+    on(CallPosted{&push_});
   }
   void on(Event event) {
     out_.clear();

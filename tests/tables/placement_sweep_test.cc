@@ -21,6 +21,11 @@ using oracle::SimulatedOutcome;
 struct Case {
   const char* placement;
   const char* scheme;
+  bool bypasses_cache = false;  // few random variations do that
+
+  void apply(oracle::Variation& variation) const {
+    if (bypasses_cache) variation.sparse = variation.optimizer = true;
+  }
 };
 
 std::string alphanumeric(std::string text) {
@@ -28,7 +33,8 @@ std::string alphanumeric(std::string text) {
   return text;
 }
 std::string name_of(const Case& c) {
-  return alphanumeric(c.placement) + "_" + alphanumeric(c.scheme);
+  return alphanumeric(c.placement) + "_" + alphanumeric(c.scheme) +
+         (c.bypasses_cache ? "_uncached" : "");
 }
 std::string case_name(const testing::TestParamInfo<Case>& info) { return name_of(info.param); }
 
@@ -61,6 +67,8 @@ Storm random_storm(uint64_t seed, const Case& c) {
   storm.endless_intents = random.chance(0.1);
   const char* rules[] = {"independent", "pool(4, 10)", "local"};
   if (random.chance(0.3)) storm.sampling = rules[random.below(3)];
+  if (c.bypasses_cache) storm.sampling = "";
+  c.apply(storm.variation);
   storm.table.placement = parse_placement(c.placement);
   storm.table.staleness = parse_staleness(c.scheme);
   storm.table.sync_interval = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));
@@ -70,6 +78,7 @@ Storm random_storm(uint64_t seed, const Case& c) {
 Storm varied_storm(uint64_t seed, const Case& c) {
   Storm storm = random_storm(seed, c);
   storm.variation = oracle::random_variation(seed, name_of(c));
+  c.apply(storm.variation);
   if (!storm.sampling.empty()) storm.variation.sparse = false;  // samplers need dense keys
   if (storm.variation.many_nodes == 0) return storm;
   storm.nodes = storm.variation.many_nodes;
@@ -143,6 +152,7 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
   for (const uint64_t seed : all) {
     const std::string replay_command = replay(seed);
     oracle::Plan plan = oracle::varied_plan(seed, GetParam().scheme, GetParam().placement);
+    GetParam().apply(plan.variation);
     plan.intents = Random(mix(seed, 4)).uniform();
     const oracle::Outcome result = oracle::run(plan, oracle::random_world(seed, plan.nodes));
     ASSERT_EQ(result.violation, "") << replay_command;
@@ -160,6 +170,7 @@ std::vector<Case> all_cases() {
       cases.push_back({placement, scheme});
     }
   }
+  for (const char* scheme : {"bsp", "ssp(1)", "ssp(4)"}) cases.push_back({"static", scheme, true});
   return cases;
 }
 
@@ -207,6 +218,8 @@ INSTANTIATE_TEST_SUITE_P(
     testing::Values(
         Control{Sabotage::refresh_overwrites, {"intent", "async"}, "overwriting_refresh"},
         Control{Sabotage::replay_skipped, {"intent", "async"}, "replay_skipped"},
+        Control{Sabotage::replay_skipped, {"static", "ssp(4)", true}, "replay_skipped_uncached"},
+        Control{Sabotage::renewal_skipped, {"static", "ssp(4)", true}, "renewal_skipped"},
         Control{Sabotage::write_back_lost, {"relocate", "async"}, "write_back_lost"},
         Control{Sabotage::write_back_lost, {"relocate", "ssp(2)"}, "write_back_lost_ssp"},
         Control{Sabotage::write_back_lost, {"rotate", "async"}, "write_back_lost_rotate"},

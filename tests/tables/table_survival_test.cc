@@ -437,7 +437,7 @@ struct Control {
 class SurvivalControl : public testing::TestWithParam<Control> {};
 
 TEST_P(SurvivalControl, The_defect_is_caught_by_the_oracle) {
-  constexpr uint64_t tried = 40;
+  constexpr uint64_t tried = 160;
   uint64_t caught = 0;
   std::string example;
   for (uint64_t seed = 1; seed <= tried; ++seed) {

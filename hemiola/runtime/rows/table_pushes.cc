@@ -19,14 +19,6 @@ void TablePushes::check_push(const TablePart& part) const {
     throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
                             declared.spec.name));
   }
-  // The gradients are checked here, because they would otherwise fail on the node that applies
-  // them.
-  if (!declared.spec.optimizer.adds() && !vec().all_finite(updates.data(), updates.size())) {
-    throw Error(fmt::format("training diverged: a gradient for `{}` is NaN or infinite; lower the "
-                            "learning rate, or look for extreme values in the data",
-                            declared.spec.name),
-                ErrorCode::diverged);
-  }
 }
 
 void TablePushes::push(std::span<const TablePart> parts) {

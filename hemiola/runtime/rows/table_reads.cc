@@ -44,20 +44,18 @@ std::shared_ptr<TableReads::Copies> TableReads::unused_buffer(WorkerGeneration& 
   return found ? found : all.emplace_back(std::make_shared<Copies>());
 }
 
-std::span<const Key> TableReads::make_room(WorkerGeneration& generation, TableId table,
-                                           std::span<const Key> keys, bool with_base,
-                                           Copies& copies) {
+table::KeyBatch& TableReads::make_room(WorkerGeneration& generation, TableId table,
+                                       std::span<const Key> keys, bool with_base, Copies& copies) {
   Client* const client = access_.client_of(generation);
-  table::DistinctKeys& distinct = client ? client->distinct_keys(table) : distinct_;
-  distinct.find(keys);
-  copies.places.assign(distinct.inverse_indices().begin(), distinct.inverse_indices().end());
-  const size_t floats = distinct.keys().size() * declared_.table(table).length;
+  table::KeyBatch& batch = client ? client->batch_of(table, keys) : batcher_.batch_of(keys);
+  copies.places = batch.places;
+  const size_t floats = batch.keys.size() * declared_.table(table).length;
   auto& memory = copies.memory;
   memory.resize(std::max(memory.size(), (with_base ? 2 : 1) * floats + kFloatsPerCacheLine));
   const size_t padding =
       -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kFloatsPerCacheLine;
   copies.values = {&memory[padding], floats};
-  return distinct.keys();
+  return batch;
 }
 
 template <class Float>
@@ -80,9 +78,10 @@ std::vector<Pulled> TableReads::pull(std::span<const TablePart> parts, table::Re
     pulled.clear();
     for (const TablePart& part : parts) {
       const auto copies = unused_buffer(generation, part.table);
-      const auto distinct = make_room(generation, part.table, part.keys, false, *copies);
-      reads_.push_back({part.table, distinct, copies->values});
-      if (!client) access_.read_for_program(generation, part.table, distinct, copies->values);
+      table::KeyBatch& batch = make_room(generation, part.table, part.keys, false, *copies);
+      reads_.push_back(
+          {part.table, &batch, {copies->values.data(), declared_.table(part.table).length}});
+      if (!client) access_.read_for_program(generation, part.table, batch.keys, copies->values);
       pulled.push_back(view_of<const float>(part.table, copies));
     }
     if (client) client->pull(reads_, kind);
@@ -100,17 +99,7 @@ void TableReads::pull_into(TableId table, std::span<const Key> keys, std::span<f
   }
   slot_.until_done([&](WorkerGeneration& generation) {
     unused_buffer(generation, table);  // called only to push the released edits
-    Client* const client = access_.client_of(generation);
-    if (!client) return access_.read_for_program(generation, table, keys, rows);
-    table::DistinctKeys& distinct = client->distinct_keys(table);
-    distinct.find(keys);
-    distinct.find_repetitions();
-    const std::span<const uint32_t> firsts = distinct.first_positions(),
-                                    places = distinct.inverse_indices();
-    client->pull_to(table, distinct.keys(), {rows.data(), length, firsts});
-    const auto copy = vec().copy;
-    for (const uint32_t position : distinct.repetitions())
-      copy(&rows[position * length], &rows[firsts[places[position]] * length], length);
+    access_.read_for_program(generation, table, keys, rows);
   });
 }
 
@@ -154,10 +143,15 @@ Edited TableReads::edit(TableId table, const Keys& keys) {
       edited.stride_ = own->stride;
       return;
     }
-    const std::span<const Key> distinct = make_room(generation, table, keys.all, true, *copies);
-    copies->keys.assign(distinct.begin(), distinct.end());
+    table::KeyBatch& batch = make_room(generation, table, keys.all, true, *copies);
+    copies->keys.assign(batch.keys.begin(), batch.keys.end());
     const std::span<float> rows = copies->values;
-    access_.read_for_program(generation, table, distinct, rows);
+    if (Client* const client = access_.client_of(generation)) {
+      const Client::Read read{table, &batch, {rows.data(), declared_.table(table).length}};
+      client->pull({&read, 1}, table::ReadKind::pull);
+    } else {
+      access_.read_for_program(generation, table, batch.keys, rows);
+    }
     std::ranges::copy(rows, copies->base = rows.data() + rows.size());
     edited = view_of<float>(table, copies);
   });

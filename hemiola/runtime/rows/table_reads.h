@@ -8,7 +8,7 @@
 #include "hemiola/runtime/rows/row_access.h"
 #include "hemiola/runtime/worker/worker_slot.h"
 #include "hemiola/table.h"
-#include "hemiola/table/store/distinct_keys.h"
+#include "hemiola/table/store/key_batch.h"
 
 namespace hemiola::runtime {
 
@@ -37,9 +37,8 @@ class TableReads {
   };
 
   void check_edit(TableId table) const;
-  // Returns the distinct keys.
-  std::span<const Key> make_room(WorkerGeneration& generation, TableId table,
-                                 std::span<const Key> keys, bool with_base, Copies& copies);
+  table::KeyBatch& make_room(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
+                             bool with_base, Copies& copies);
   template <class Float>
   RowsOf<Float> view_of(TableId table, std::shared_ptr<Copies> copies) const;
   std::shared_ptr<Copies> unused_buffer(WorkerGeneration& generation, TableId table);
@@ -53,7 +52,7 @@ class TableReads {
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;  // by table
 
   // Scratch space.
-  table::DistinctKeys distinct_;
+  table::KeyBatcher batcher_;
   std::vector<Client::Read> reads_;
 };
 

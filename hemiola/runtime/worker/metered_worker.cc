@@ -5,7 +5,7 @@
 
 #include "hemiola/cluster/calls.h"
 #include "hemiola/table/calls.h"
-#include "hemiola/table/store/distinct_keys.h"
+#include "hemiola/table/store/key_batch.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -31,8 +31,8 @@ uint64_t rows_in(const table::FetchCall& fetch) {
 Key random_row(const table::FetchCall& fetch, Random& random) {
   constexpr int kAttempts = 4;  // to draw a requested row that had to be fetched
   for (int attempt = 0; fetch.requested && attempt < kAttempts; ++attempt) {
-    const std::span<const uint32_t> places = fetch.requested->inverse_indices();
-    const Key key = fetch.requested->keys()[places[random.below(places.size())]];
+    const std::span<const uint32_t> places = fetch.requested->places;
+    const Key key = fetch.requested->keys[places[random.below(places.size())]];
     for (const std::vector<Key>* keys : {&fetch.keys, &fetch.leased_out}) {
       if (std::ranges::find(*keys, key) != keys->end()) return key;
     }

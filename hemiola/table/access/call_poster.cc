@@ -27,12 +27,12 @@ CallPoster::~CallPoster() {
   for (const auto& call : pushes_) {
     finish(*call);
     for (TablePush& part : call->parts)
-      tables_[part.table].leave_unreported(part.owned, std::move(part.remote));
+      tables_[part.table].leave_unreported(part.owned, part.remote);
   }
   for (const auto& call : flushes_) {
     finish(*call);
     for (TableId table{0}; table.value < call->uses.size(); ++table.value) {
-      tables_[table].leave_unreported(call->uses[table.value].owned, {});
+      tables_[table].leave_unreported(call->uses[table.value].owned);
     }
   }
 }
@@ -72,6 +72,7 @@ IntendCall& CallPoster::next_intend() {
 
 void CallPoster::post(TableCall& call, Clock clock) {
   call.clock = clock;
+  call.requests = std::exchange(requests_, {});
   port_.post(call);
 }
 

@@ -30,6 +30,10 @@ class CallPoster {
   PushCall& next_push(TableId table, size_t parts);
   FlushCall& next_flush();
   IntendCall& next_intend();
+  // The request travels with the next call.
+  void add_request(std::shared_ptr<RowRequest> request) { requests_.push_back(std::move(request)); }
+  bool has_requests() const { return !requests_.empty(); }
+
   void post(TableCall& call, Clock clock);
   // Posts fetches from different tables as one call, and waits for it.
   void fetch(std::span<FetchCall* const> calls, Clock clock);
@@ -48,6 +52,7 @@ class CallPoster {
   TableSet& tables_;
   WorkerPort& port_;
   std::vector<TableStats>& stats_;
+  std::vector<std::shared_ptr<RowRequest>> requests_;
   std::deque<std::unique_ptr<PushCall>> pushes_;
   std::deque<std::unique_ptr<FlushCall>> flushes_;
   std::deque<std::unique_ptr<IntendCall>> intends_;

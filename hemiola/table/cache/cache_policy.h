@@ -5,6 +5,7 @@
 
 #include "hemiola/table/messages.h"
 #include "hemiola/table/options/options.h"
+#include "hemiola/table/store/row_format.h"
 
 namespace hemiola::table {
 
@@ -16,6 +17,7 @@ class CachePolicy {
         placement_(options.placement),
         lossy_(options.coding.lossy()),
         fits_(fits),
+        adds_(RowFormat(options).adds()),
         is_eager_(rule_.push && !options.growth.any()) {}
 
   bool fits() const { return fits_; }
@@ -42,6 +44,9 @@ class CachePolicy {
     return subscribes ? CopyMode::subscription : CopyMode::temporary;
   }
   bool has_subscriptions() const { return mode_on_intent() != CopyMode::temporary; }
+  // A copy that is neither refreshed nor changed in place, and seldom used again, is not worth an
+  // entry in the cache. Each worker then keeps the rows of its next steps (access/step_access.h).
+  bool bypasses_cache() const { return !has_subscriptions() && !adds_ && !fits_ && !rule_.strict; }
   // In clocks. A temporary copy that is requested earlier would be too stale when it is used.
   int32_t longest_lead() const { return has_subscriptions() ? INT32_MAX : rule_.bound; }
 
@@ -60,6 +65,7 @@ class CachePolicy {
   const Placement placement_;
   const bool lossy_;
   const bool fits_;
+  const bool adds_;
   // Whether all copies under the placement "static" are subscriptions. A subscribed row must exist,
   // so a table with GrowthLimits has only temporary copies.
   const bool is_eager_;

@@ -46,7 +46,7 @@ void PushLog::trim() {
 const PushLog::Push* PushLog::find(uint64_t number) const {
   if (number < first_ || number > last_number()) return nullptr;
   const Push& push = pushes_[number - first_];
-  return push.records.empty() ? nullptr : &push;
+  return push.keys.empty() ? nullptr : &push;
 }
 
 NodeId PushLog::slowest_owner() const {
@@ -57,7 +57,7 @@ NodeId PushLog::slowest_owner() const {
 void PushLog::begin_generation(uint32_t nodes) {
   owners_.assign(nodes, {});
   bytes_ = 0;
-  for (; !pushes_.empty() && pushes_.front().records.empty(); ++first_) pushes_.pop_front();
+  for (; !pushes_.empty() && pushes_.front().keys.empty(); ++first_) pushes_.pop_front();
   first_not_received_ = first_;
   for (Push& push : pushes_) {
     push.not_received_by = push.not_safe_at = 0;

@@ -24,8 +24,9 @@ class PushLog {
  public:
   struct Push {
     PushHead head;
-    Bytes records;                    // encoded as in the message
-    std::vector<RecordRef> previous;  // for each record: the one before it for the same row
+    std::vector<Key> keys;
+    Bytes updates;                    // encoded as in the message
+    std::vector<RecordRef> previous;  // by key: the last update of its copy before this
     // These count owners. A push is first sent to one, but after a failure its rows may have
     // several.
     uint32_t not_received_by = 0;

@@ -7,7 +7,7 @@ namespace {
 
 void log_push(PushLog& log, uint32_t owner) {
   PushLog::Push& push = log.append({});
-  push.records = Bytes::copy_of("abcd");
+  push.keys = {Key{1}};
   log.sent(push, NodeId{owner}, 4);
 }
 

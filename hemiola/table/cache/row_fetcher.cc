@@ -4,13 +4,14 @@
 
 namespace hemiola::table {
 
-RowFetcher::RowFetcher(Context& context, NodeTable& table, uint32_t cache_number,
+RowFetcher::RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, OwnerLinks& links,
                        UpdateSender& sender, CacheEvictor& evictor, const WantedRows& wanted,
                        Intents& intents)
     : context_(context),
       table_(table),
       cache_number_(cache_number),
       cache_(*table.caches[cache_number]),
+      links_(links),
       sender_(sender),
       evictor_(evictor),
       wanted_(wanted),
@@ -80,8 +81,7 @@ void RowFetcher::request(uint32_t slot, CopyMode mode, Clock needed) {
   copy.subscribing |= mode != CopyMode::temporary;
   ++rows_in_flight_;
   Draft& draft = drafts_[copy.owner.value];
-  const bool is_full = draft.keys.size() * table_.format.float_form().bytes() >= kSectionBytes;
-  if (is_full || draft.mode != mode) send_pull(copy.owner, needed);
+  if (draft.keys.size() == keys_per_pull_ || draft.mode != mode) send_pull(copy.owner, needed);
   if (draft.keys.empty()) drafted_.push_back(copy.owner);
   draft.mode = mode;
   draft.keys.push_back(copy.key);
@@ -91,12 +91,9 @@ void RowFetcher::request(uint32_t slot, CopyMode mode, Clock needed) {
 void RowFetcher::send_pull(NodeId owner, Clock needed) {
   Draft& draft = drafts_[owner.value];
   if (draft.keys.empty()) return;
-  if (++last_request_ == 0) ++last_request_;
-  const size_t bytes = sizeof(PullHead) + draft.keys.size() * table_.format.key_bytes();
-  Writer& writer = context_.frames.open(owner, Section::pull, table_.id, bytes);
-  writer.put(PullHead{last_request_, cache_number_, draft.mode, needed});
-  put_keys(writer, table_.format, draft.keys);
-  if (!table_.options.placement.adapts()) pulls_[last_request_] = draft.slots;
+  const uint32_t request =
+      links_.send_pull(owner, {0, cache_number_, draft.mode, needed}, draft.keys);
+  if (!table_.options.placement.adapts()) pulls_[request] = draft.slots;
   // A pull that has to wait for a clock says nothing about the network.
   if (!timed_pull_ && needed.value <= context_.tables.slowest) timed_pull_ = {owner, context_.now};
   draft.keys.clear();

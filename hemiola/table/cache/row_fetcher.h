@@ -21,8 +21,9 @@ namespace hemiola::table {
 class RowFetcher {
  public:
   // `cache_number` is an index into NodeTable::caches.
-  RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
-             CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
+  RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, OwnerLinks& links,
+             UpdateSender& sender, CacheEvictor& evictor, const WantedRows& wanted,
+             Intents& intents);
 
   // Pins the rows, pulls those that are neither fresh nor due for a refresh, and adds to
   // `call.missing` the number for which the worker has to wait.
@@ -65,6 +66,7 @@ class RowFetcher {
   NodeTable& table_;
   const uint32_t cache_number_;
   RowCache& cache_;
+  OwnerLinks& links_;
   UpdateSender& sender_;
   CacheEvictor& evictor_;
   const WantedRows& wanted_;
@@ -72,7 +74,7 @@ class RowFetcher {
 
   std::vector<Draft> drafts_;    // by owner
   std::vector<NodeId> drafted_;  // the owners that have a draft
-  uint32_t last_request_ = 0;
+  const size_t keys_per_pull_ = table_.keys_per_section();
   // The slots of each pull, by its number. Under the placement "static" one answer has all the rows
   // of a pull, in order and without their keys.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;

@@ -32,25 +32,38 @@ uint32_t max_ticks_gathered(const Place& place) {
 
 }  // namespace
 
-UpdateSender::UpdateSender(Context& context, NodeTable& table, RowCache& cache)
+UpdateSender::UpdateSender(Context& context, NodeTable& table, RowCache& cache, OwnerLinks& links)
     : context_(context),
       table_(table),
       cache_(cache),
+      links_(links),
       drafts_(context.place.nodes),
       delta_(table.format.length()),
       encoded_(std::max(table.format.float_form().bytes(),
                         table.format.form_of(UpdateKind::coded_delta).bytes())) {}
 
-void UpdateSender::push(const RemoteUpdates& updates) {
+void UpdateSender::push(RemoteUpdates& updates) {
+  const RowFormat& format = table_.format;
+  // The worker has checked the gradients for an optimizer.
+  if (table_.options.spec.optimizer.adds())
+    require_finite({updates.update(0, 0), updates.values.size() / sizeof(float)});
+  if (!table_.policy.bypasses_cache()) return push_through_cache(updates);
+  PushLog::Push& push = table_.log.append({.kind = format.pushed_kind(), .step = updates.step});
+  push.keys = updates.keys;
+  push.updates = updates.values;
+  updates.number = push.head.number;
+  links_.send_push(updates.owner, push);
+}
+
+void UpdateSender::push_through_cache(const RemoteUpdates& updates) {
   const RowFormat& format = table_.format;
   const UpdateKind kind = format.pushed_kind();
   // An update that is treated as a change in place can accumulate with others, and its rounding
   // error can be sent later.
   const bool prefers_in_place =
       format.adds() && (table_.options.placement.adapts() || table_.options.coding.lossy());
-  require_finite({updates.values.data(), updates.keys.size() * format.pushed_length()});
   step_ = updates.step;
-  expected_records_ = updates.keys.size() / context_.place.nodes;
+  expected_records_ = updates.keys.size();
   // Only the event loop changes the copies of a table with an optimizer.
   Latches no_latches(false);
   Latches& latches = format.adds() ? *table_.latches : no_latches;
@@ -58,7 +71,7 @@ void UpdateSender::push(const RemoteUpdates& updates) {
   for (size_t i = 0; i < updates.keys.size(); ++i) {
     cache_.prefetch_ahead(slots_, i);
     const uint32_t slot = slots_[i];
-    const float* const update = updates.values.data() + i * format.pushed_length();
+    const float* const update = updates.update(i, format.pushed_length());
     CacheEntry* const copy = slot == RowCache::kNoSlot ? nullptr : &cache_.entry(slot);
     if (copy != nullptr && copy->has_value) {
       const LatchGuard guard(latches, cache_.value(slot));
@@ -70,8 +83,7 @@ void UpdateSender::push(const RemoteUpdates& updates) {
       }
       if (cache_.has_bases()) format.apply(kind, step_, cache_.base(slot), update);
     }
-    const NodeId owner = copy ? copy->owner : table_.owner_of(updates.keys[i]);
-    std::memcpy(add_record(owner, kind, updates.keys[i], copy), update,
+    std::memcpy(add_record(updates.owner, kind, updates.keys[i], copy), update,
                 format.form_of(kind).bytes());
   }
 }
@@ -196,37 +208,33 @@ void UpdateSender::send_coded_delta(uint32_t slot) {
 }
 
 std::byte* UpdateSender::add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy) {
-  const RowFormat& format = table_.format;
-  const size_t record_bytes = format.key_bytes() + format.form_of(kind).bytes();
+  const size_t bytes = table_.format.form_of(kind).bytes();
   Draft& draft = drafts_[owner.value];
-  if (draft.push && (draft.push->head.kind != kind || draft.records.size() >= kSectionBytes))
+  if (draft.push && (draft.push->head.kind != kind || draft.push->keys.size() == keys_per_push_))
     close(owner);
   if (draft.push == nullptr) {
-    const size_t expected =
-        std::min(expected_records_ * 9 / 8 + 4, kSectionBytes / record_bytes + 1);
+    const size_t expected = std::min(expected_records_ * 9 / 8 + 4, keys_per_push_);
     draft.push =
         &table_.log.append({.kind = kind, .clock = clock_, .worker = worker_, .step = step_});
     draft.push->previous.reserve(expected);
-    draft.records = Writer(expected * record_bytes);
+    draft.push->keys.reserve(expected);
+    draft.updates = Writer(expected * bytes);
     drafted_.push_back(owner);
   }
   std::vector<RecordRef>& previous = draft.push->previous;
   const RecordRef added{draft.push->head.number, static_cast<uint32_t>(previous.size())};
   previous.push_back(copy ? std::exchange(copy->last_push, added) : RecordRef{});
   ++totals_.rows;
-  return format.put_key(key, draft.records.skip(record_bytes));
+  draft.push->keys.push_back(key);
+  return draft.updates.skip(bytes);
 }
 
 void UpdateSender::close(NodeId owner) {
   Draft& draft = drafts_[owner.value];
   if (draft.push == nullptr) return;
   PushLog::Push& push = *std::exchange(draft.push, nullptr);
-  push.records = std::move(draft.records).take();
-  const size_t bytes = push.records.size();
-  Writer& writer = context_.frames.open(owner, Section::push, table_.id, sizeof push.head + bytes);
-  std::memcpy(writer.put(push.head).skip(bytes), push.records.data(), bytes);
-  table_.log.sent(push, owner, bytes);
-  totals_.bytes += bytes;
+  push.updates = std::move(draft.updates).take();
+  totals_.bytes += links_.send_push(owner, push);
 }
 
 UpdateSender::Totals UpdateSender::finish() {
@@ -248,10 +256,8 @@ void UpdateSender::replay(const CacheEntry& copy, uint64_t applied, float* row) 
   for (auto ref = missing_.rbegin(); ref != missing_.rend(); ++ref) {
     const PushLog::Push& push = *table_.log.find(ref->push);
     const RowForm& form = format.form_of(push.head.kind);
-    const std::byte* const record =
-        push.records.data() + ref->index * (format.key_bytes() + form.bytes());
-    format.apply(push.head.kind, push.head.step, row,
-                 packer_.get(form, record + format.key_bytes()));
+    const std::byte* const update = push.updates.data() + ref->index * form.bytes();
+    format.apply(push.head.kind, push.head.step, row, packer_.get(form, update));
   }
 }
 

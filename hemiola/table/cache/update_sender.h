@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "hemiola/codec/row_packer.h"
+#include "hemiola/table/cache/owner_links.h"
 #include "hemiola/table/context.h"
 #include "hemiola/table/node_table.h"
 
@@ -20,14 +21,14 @@ namespace hemiola::table {
 
 class UpdateSender {
  public:
-  UpdateSender(Context& context, NodeTable& table, RowCache& cache);
+  UpdateSender(Context& context, NodeTable& table, RowCache& cache, OwnerLinks& links);
 
   // The following calls collect records. Call finish() before any other message about these rows is
   // sent, and before control returns to the event loop.
 
   // The owners of a strict table order the following updates by their author.
   void set_author(WorkerId worker, Clock clock) { worker_ = worker, clock_ = clock; }
-  void push(const RemoteUpdates& updates);
+  void push(RemoteUpdates& updates);
   void mark_dirty(std::span<const uint32_t> slots);
   // At the end of a step: sends the changes of copies that are not leased, unless CachePolicy lets
   // them accumulate, which they do for at most 16 steps per worker.
@@ -59,9 +60,10 @@ class UpdateSender {
   // A push to which records are still being added, with its entry in the log.
   struct Draft {
     PushLog::Push* push = nullptr;
-    Writer records{0};
+    Writer updates{0};
   };
 
+  void push_through_cache(const RemoteUpdates& updates);
   void mark_dirty(uint32_t slot);
   // Once the list has about two entries per copy, removes duplicates and slots that do not belong.
   void compact(std::vector<uint32_t>& slots, bool (*belongs)(const CacheEntry&)) const;
@@ -76,6 +78,8 @@ class UpdateSender {
   Context& context_;
   NodeTable& table_;
   RowCache& cache_;
+  OwnerLinks& links_;
+  const size_t keys_per_push_ = table_.keys_per_section();
   WorkerId worker_;
   Clock clock_;
   OptimizerStep step_;

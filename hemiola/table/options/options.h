@@ -19,6 +19,7 @@ enum class Sabotage : uint8_t {
   // Copies and updates:
   refresh_overwrites,  // a row from its owner overwrites the unsent changes of its copy
   replay_skipped,      // on receiving a row, a node does not reapply its pushes in flight
+  renewal_skipped,     // a later step keeps its row, although an earlier step gets a newer value
   bound_off_by_one,    // a read accepts a copy that is one step too old
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied

@@ -15,26 +15,42 @@ constexpr size_t kBytesPerStatus = size_t{64} << 10;
 
 }  // namespace
 
-PushApplier::PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
+PushApplier::PushApplier(Context& context, NodeTable& table, std::vector<RecentPulls>& pulls,
                          OnChange on_change)
     : context_(context),
       table_(table),
-      finders_(finders),
+      pulls_(pulls),
       on_change_(std::move(on_change)),
       applied_(context.place.participants()),
       senders_(context.place.participants()) {}
 
-bool PushApplier::on_push(NodeId from, const Bytes& body) {
+std::optional<PushApplier::Push> PushApplier::parse(NodeId from, const Bytes& body) {
+  const RowFormat& format = table_.format;
   Reader reader(body);
   const auto head = reader.get<PushHead>();
-  if (!reader.ok() || !table_.format.accepts(head.kind)) return false;
-  Push push{from, head, body.slice(sizeof head, reader.left())};
+  if (!reader.ok() || !format.accepts(head.kind)) return std::nullopt;
+  const size_t bytes = format.form_of(head.kind).bytes();
+  const size_t count = reader.left() / (bytes + (head.pull == 0 ? format.key_bytes() : 0));
+  reader.skip(count * bytes);
+  std::shared_ptr<PulledKeys> target;
+  if (head.pull != 0) {
+    target = pulls_[from.value].take_named(head.pull);
+  } else if (auto listed = Records::read(rest_of(reader), format, 0)) {
+    target = std::make_shared<PulledKeys>(PulledKeys{.keys = std::move(listed->keys)});
+  }
+  if (!target || target->keys.size() != count || !reader.finished()) return std::nullopt;
+  return Push{from, head, std::move(target), body.slice(sizeof head, count * bytes)};
+}
+
+bool PushApplier::on_push(NodeId from, const Bytes& body) {
+  std::optional<Push> push = parse(from, body);
+  if (!push) return false;
   Sender& sender = senders_[from.value];
-  sender.status.received = head.number;
+  sender.status.received = push->head.number;
   sender.unreported_bytes += body.size();
   schedule_ack(from, ClockTree::needs_push_acks(context_.place));
-  if (!table_.options.staleness.strict || head.resent != 0) return apply(push);
-  held_back_.push_back(std::move(push));
+  if (!table_.options.staleness.strict || push->head.resent != 0) return apply(*push);
+  held_back_.push_back(std::move(*push));
   return true;
 }
 
@@ -53,11 +69,7 @@ void PushApplier::advance(Clock complete) {
 }
 
 bool PushApplier::apply(const Push& push) {
-  const RowFormat& format = table_.format;
-  const RowForm& form = format.form_of(push.head.kind);
-  const auto records = Records::read(push.records.span(), format, form.bytes());
-  if (!records) return false;
-  const std::span<const OwnedRow> rows = find_rows(push, records->keys);
+  const std::span<const OwnedRow> rows = find_rows(push);
   const auto is_foreign = [&](const OwnedRow& row) {
     return row.values == nullptr && table_.store->owned(row.partition) == nullptr;
   };
@@ -67,28 +79,31 @@ bool PushApplier::apply(const Push& push) {
   const int times = sabotage == Sabotage::applied_twice    ? 2
                     : sabotage == Sabotage::acked_but_lost ? 0
                                                            : 1;
-  for (size_t i = 0; i < rows.size(); ++i) {
-    if (i + kPrefetchDistance < rows.size())
-      prefetch_row(rows[i + kPrefetchDistance].values, format.length());
-    if (rows[i].values == nullptr || (push.head.resent != 0 && contains(rows[i], push))) continue;
-    const float* const update = packer_.get(form, records->row(i));
-    const LatchGuard guard(*table_.latches, rows[i].values);
-    for (int time = 0; time < times; ++time)
-      format.apply(push.head.kind, push.head.step, rows[i].values, update);
+  const auto* updates = reinterpret_cast<const float*>(push.updates.data());
+  if (const RowForm& form = table_.format.form_of(push.head.kind); form.lossy()) {
+    decoded_.resize(rows.size() * form.row_length());
+    decode_rows(form, push.updates.span(), decoded_.data());
+    updates = decoded_.data();
   }
+  for (int time = 0; time < times; ++time)
+    table_.apply(push.head.kind, push.head.step, rows, updates);
   applied_[push.from.value] = std::max(applied_[push.from.value], push.head.number);
   on_change_(rows, push.from);
   return true;
 }
 
-std::span<const OwnedRow> PushApplier::find_rows(const Push& push, std::span<const Key> keys) {
-  RowFinder& finder = finders_[push.from.value];
-  if (push.head.resent == 0 || !table_.options.growth.any()) return finder.find_or_create(keys);
-  // A resent push that the partition already contains must not count again towards admitting a row.
-  const std::span<OwnedRow> rows = finder.find(keys);
+std::span<const OwnedRow> PushApplier::find_rows(const Push& push) {
+  RowStore& store = *table_.store;
+  const std::span<const Key> keys = push.target->keys;
+  if (push.head.resent == 0) return push.target->rows.find_or_create(store, keys);
+  // A push that the partition already contains must not count again towards admitting a row.
+  const std::span<OwnedRow> rows = push.target->rows.find(store, keys);
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (table_.store->owned(rows[i].partition) && !contains(rows[i], push))
-      table_.store->create_missing(keys.subspan(i, 1), rows.subspan(i, 1));
+    if (store.owned(rows[i].partition) && contains(rows[i], push)) {
+      rows[i].values = nullptr;
+    } else {
+      store.create_missing(keys.subspan(i, 1), rows.subspan(i, 1));
+    }
   }
   return rows;
 }

@@ -12,10 +12,9 @@
 #include <functional>
 #include <vector>
 
-#include "hemiola/codec/row_packer.h"
 #include "hemiola/table/context.h"
 #include "hemiola/table/node_table.h"
-#include "hemiola/table/store/row_finder.h"
+#include "hemiola/table/recent_pulls.h"
 
 namespace hemiola::table {
 
@@ -23,8 +22,8 @@ class PushApplier {
  public:
   using OnChange = std::function<void(std::span<const OwnedRow> rows, NodeId author)>;
 
-  // `finders` has an element for each sender, including leaving nodes.
-  PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
+  // `pulls` has an element for each sender, including leaving nodes.
+  PushApplier(Context& context, NodeTable& table, std::vector<RecentPulls>& pulls,
               OnChange on_change);
 
   // Returns false if the push is malformed.
@@ -45,7 +44,8 @@ class PushApplier {
   struct Push {
     NodeId from;
     PushHead head;
-    Bytes records;
+    std::shared_ptr<PulledKeys> target;
+    Bytes updates;
   };
   struct Sender {
     PushStatus status;
@@ -54,23 +54,24 @@ class PushApplier {
     bool is_urgent = false;  // the sender may be waiting for that acknowledgement
   };
 
-  // Returns false if the push is malformed, or has a row of a partition that is not owned here.
+  std::optional<Push> parse(NodeId from, const Bytes& body);
+  // Returns false if the push has a row of a partition that is not owned here.
   bool apply(const Push& push);
-  // Creates the missing rows, except those that are not admitted yet.
-  std::span<const OwnedRow> find_rows(const Push& push, std::span<const Key> keys);
+  // Creates the missing rows. Those that are not admitted yet, or contain the push, are null.
+  std::span<const OwnedRow> find_rows(const Push& push);
   // Whether the row's partition has already applied this push.
   bool contains(const OwnedRow& row, const Push& push) const;
   void schedule_ack(NodeId sender, bool urgent);
 
   Context& context_;
   NodeTable& table_;
-  std::vector<RowFinder>& finders_;
+  std::vector<RecentPulls>& pulls_;
   const OnChange on_change_;
   std::vector<uint64_t> applied_;
   std::vector<Sender> senders_;
   std::vector<NodeId> pending_acks_;
   std::vector<Push> held_back_;
-  RowPacker packer_;
+  std::vector<float> decoded_;  // scratch space
 };
 
 }  // namespace hemiola::table

@@ -2,15 +2,17 @@
 
 #include <algorithm>
 
+#include "hemiola/core/finite.h"
+
 namespace hemiola::table {
 
 RowServer::RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
-                     const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders)
+                     const std::vector<uint64_t>& applied, std::vector<RecentPulls>& pulls)
     : context_(context),
       table_(table),
       wanted_(wanted),
       applied_(applied),
-      finders_(finders),
+      pulls_(pulls),
       directory_(context.place.nodes),
       subscribers_(context.place.nodes),
       initial_(table.format.length()) {}
@@ -23,7 +25,8 @@ bool RowServer::on_pull(NodeId from, const PullHead& head, std::vector<Key> keys
   const auto is_owned_here = [&](Key key) { return table_.owner_of(key) == context_.place.self; };
   if (!is_valid_mode || head.request == 0 || !std::ranges::all_of(keys, is_owned_here))
     return false;
-  Pull pull{from, head, std::move(keys)};
+  Pull pull{from, head, std::make_shared<PulledKeys>(PulledKeys{head.request, std::move(keys)})};
+  pulls_[from.value].add(pull.asked);
   if (head.needed > complete_) {
     early_pulls_.push_back(std::move(pull));
   } else {
@@ -33,30 +36,48 @@ bool RowServer::on_pull(NodeId from, const PullHead& head, std::vector<Key> keys
 }
 
 void RowServer::serve(const Pull& pull) {
+  if (!table_.options.placement.adapts()) return serve_in_order(pull);
   const CopyMode mode = pull.head.mode;
-  const bool is_static = !table_.options.placement.adapts();
-  RowFinder& finder = finders_[pull.from.value];
+  auto& [request, keys, rows] = *pull.asked;
   // Reading creates no row, but a subscription needs one.
-  const auto found =
-      mode == CopyMode::temporary ? finder.find(pull.keys) : finder.find_or_create(pull.keys);
+  const auto found = mode == CopyMode::temporary ? rows.find(*table_.store, keys)
+                                                 : rows.find_or_create(*table_.store, keys);
   outgoing_.clear();
   for (size_t i = 0; i < found.size(); ++i) {
-    const Key key = pull.keys[i];
     const OwnedRow& row = found[i];
-    if (is_static) {
-      if (mode != CopyMode::temporary)
-        directory_.subscribe(directory_.find_or_insert(key, row), pull.from);
-      outgoing_.push_back({key, row.values});
-    } else if (mode != CopyMode::temporary || (row.values && row.has(OwnedRow::kInDirectory))) {
-      serve_row(directory_.find_or_insert(key, row), pull.from, mode);
+    if (mode != CopyMode::temporary || (row.values && row.has(OwnedRow::kInDirectory))) {
+      serve_row(directory_.find_or_insert(keys[i], row), pull.from, mode);
     } else {
-      outgoing_.push_back({key, row.values});
+      outgoing_.push_back({keys[i], row.values});
     }
   }
-  send_rows(pull.from,
-            {.request = is_static ? pull.head.request : 0, .cache = pull.head.cache, .mode = mode},
-            outgoing_);
+  send_rows(pull.from, mode, outgoing_);
   send_collected();
+}
+
+void RowServer::serve_in_order(const Pull& pull) {
+  auto& [request, keys, rows] = *pull.asked;
+  const RowForm& form = table_.format.form_of_copy(false);
+  const RowsHead head{applied_[pull.from.value], request, pull.head.cache, pull.head.mode,
+                      complete_};
+  const size_t bytes = keys.size() * form.bytes();
+  std::byte* const to =
+      context_.frames.open(pull.from, Section::rows, table_.id, sizeof head + bytes)
+          .put(head)
+          .skip(bytes);
+  const RowTargets floats{reinterpret_cast<float*>(to), form.row_length()};
+  const auto found = rows.find(*table_.store, keys, form.lossy() ? nullptr : &floats);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (found[i].values && !form.lossy()) continue;
+    packer_.put(form, found[i].values ? found[i].values : missing_row(keys[i]),
+                to + i * form.bytes());
+  }
+  if (!form.lossy()) require_finite({floats.array, bytes / sizeof(float)});
+  if (head.mode == CopyMode::temporary) return;
+  // A worker that has changed a row since it was copied reports that after this event.
+  table_.store->create_missing(keys, found);
+  for (size_t i = 0; i < keys.size(); ++i)
+    directory_.subscribe(directory_.find_or_insert(keys[i], found[i]), pull.from);
 }
 
 void RowServer::serve_row(Directory::EntryId id, NodeId to, CopyMode mode) {
@@ -147,29 +168,26 @@ void RowServer::offer_lease(Directory::EntryId id) {
 }
 
 void RowServer::send_collected() {
-  for (const auto& [to, rows] : answers_) send_rows(to.first, {.mode = to.second}, rows);
+  for (const auto& [to, rows] : answers_) send_rows(to.first, to.second, rows);
   answers_.clear();
   grants_.send(context_.frames, Section::grant, table_.id, table_.format);
   recalls_.send(context_.frames, Section::recall, table_.id, table_.format);
 }
 
-void RowServer::send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows) {
+void RowServer::send_rows(NodeId to, CopyMode mode, std::span<const Outgoing> rows) {
   const RowFormat& format = table_.format;
-  const RowForm& form = format.form_of_copy(head.mode == CopyMode::lease);
-  const bool with_keys = head.request == 0;
-  const size_t record_bytes = form.bytes() + (with_keys ? format.key_bytes() : 0);
-  head.applied = applied_[to.value];
-  head.complete = complete_;
+  const RowForm& form = format.form_of_copy(mode == CopyMode::lease);
+  const size_t record_bytes = format.key_bytes() + form.bytes();
+  const RowsHead head{.applied = applied_[to.value], .mode = mode, .complete = complete_};
   while (!rows.empty()) {
-    const size_t count =
-        with_keys ? std::min(rows.size(), kSectionBytes / record_bytes + 1) : rows.size();
+    const size_t count = std::min(rows.size(), kSectionBytes / record_bytes + 1);
     Writer& writer =
         context_.frames.open(to, Section::rows, table_.id, sizeof head + count * record_bytes);
     std::byte* at = writer.put(head).skip(count * record_bytes);
     for (size_t i = 0; i < count; ++i, at += form.bytes()) {
       if (i + kPrefetchDistance < count)
         prefetch_row(rows[i + kPrefetchDistance].values, format.length());
-      if (with_keys) at = format.put_key(rows[i].key, at);
+      at = format.put_key(rows[i].key, at);
       packer_.put(form, rows[i].values ? rows[i].values : missing_row(rows[i].key), at);
     }
     rows = rows.subspan(count);
@@ -225,7 +243,7 @@ void RowServer::send_round(NodeId to) {
   for (const Directory::EntryId id : directory_.take_stale(to)) {
     outgoing_.push_back({directory_[id].key, directory_[id].row.values});
   }
-  send_rows(to, {.mode = CopyMode::refresh}, outgoing_);
+  send_rows(to, CopyMode::refresh, outgoing_);
   context_.frames.open(to, Section::round, table_.id).put(complete_);
   Subscriber& subscriber = subscribers_[to.value];
   subscriber.has_credit = false;

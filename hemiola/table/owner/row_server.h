@@ -20,16 +20,16 @@
 #include "hemiola/table/context.h"
 #include "hemiola/table/node_table.h"
 #include "hemiola/table/owner/directory.h"
+#include "hemiola/table/recent_pulls.h"
 #include "hemiola/table/records.h"
-#include "hemiola/table/store/row_finder.h"
 
 namespace hemiola::table {
 
 class RowServer {
  public:
-  // `applied` is PushApplier::applied(), and `finders` is indexed by node.
+  // `applied` is PushApplier::applied(), and `pulls` is indexed by node.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
-            const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
+            const std::vector<uint64_t>& applied, std::vector<RecentPulls>& pulls);
 
   // on_pull() returns false for an invalid request, such as one for keys that are not owned here.
   bool on_pull(NodeId from, const PullHead& head, std::vector<Key> keys);
@@ -59,7 +59,7 @@ class RowServer {
   struct Pull {
     NodeId from;
     PullHead head;
-    std::vector<Key> keys;
+    std::shared_ptr<PulledKeys> asked;
   };
   // Somebody who waits for the end of a lease: another node, or a worker of this one.
   struct Waiter {
@@ -80,11 +80,13 @@ class RowServer {
   };
 
   void serve(const Pull& pull);
+  // Under the placement "static": sends all rows of the pull in one section, without their keys.
+  void serve_in_order(const Pull& pull);
   void serve_row(Directory::EntryId id, NodeId to, CopyMode mode);
   void recall(Directory::EntryId id);
   void offer_lease(Directory::EntryId id);
   void send_collected();
-  void send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows);
+  void send_rows(NodeId to, CopyMode mode, std::span<const Outgoing> rows);
   // Returns the row's initial values, which are valid until the next call.
   const float* missing_row(Key key);
   bool is_round_due(NodeId node);
@@ -94,7 +96,7 @@ class RowServer {
   NodeTable& table_;
   const WantedRows& wanted_;
   const std::vector<uint64_t>& applied_;
-  std::vector<RowFinder>& finders_;
+  std::vector<RecentPulls>& pulls_;
   Directory directory_;
   Clock complete_;                 // see advance()
   Clock last_barrier_;             // the value of complete_ at the last barrier

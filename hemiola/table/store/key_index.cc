@@ -30,6 +30,11 @@ void KeyIndex::erase(Key key) {
   --size_;
 }
 
+void KeyIndex::reserve(size_t keys) {
+  const size_t cells = std::bit_ceil(keys * 5 / 3 + 1);
+  if (cells > cells_.size()) rehash(cells);
+}
+
 void KeyIndex::shrink() {
   const size_t cells = std::bit_ceil(2 * size_ + 8);
   if (cells < cells_.size()) rehash(cells);

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <cstring>
+#include <span>
 #include <vector>
 
 #include "hemiola/table/store/partitioning.h"
@@ -22,6 +24,7 @@ class KeyIndex {
   // The value of a key, which gets `initial` if it is new. The reference is valid until the next
   // find_or_insert(), erase() or clear(). REQUIRES: no value is ever kAbsent.
   uint32_t& find_or_insert(Key key, uint32_t initial);
+  void reserve(size_t keys);
   // Does nothing if the key is absent.
   void erase(Key key);
   // Frees memory if most cells are empty.
@@ -58,6 +61,11 @@ class KeyIndex {
   std::vector<Cell> cells_ = std::vector<Cell>(8);
   size_t size_ = 0;
 };
+
+inline bool same_keys(std::span<const Key> a, std::span<const Key> b) {
+  return a.size() == b.size() &&
+         (a.empty() || std::memcmp(a.data(), b.data(), a.size_bytes()) == 0);
+}
 
 // A loop over keys or rows prefetches the element that is this many iterations ahead.
 inline constexpr size_t kPrefetchDistance = 12;

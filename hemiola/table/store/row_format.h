@@ -88,6 +88,13 @@ class RowFormat {
     }
   }
 
+  // The same for many rows.
+  void apply(UpdateKind kind, OptimizerStep step, std::span<const RowPair> rows) const {
+    if (kind == UpdateKind::gradient && !has_growth_column_)
+      return apply_gradients(spec_.optimizer, step, rows, values());
+    for (const RowPair& row : rows) apply(kind, step, row.to, row.from);
+  }
+
  private:
   void apply_if_admitted(OptimizerStep step, float* row, const float* update) const {
     float& growth = row[length() - 1];

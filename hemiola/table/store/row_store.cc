@@ -33,6 +33,12 @@ void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out,
     out[i] =
         rows ? rows->owned_row(partitioning().slot_of(keys[i])) : OwnedRow{.partition = number};
   }
+  const auto copy = vec().copy;
+  for (size_t i = 0; copies && i < keys.size(); ++i) {
+    if (i + kPrefetchDistance < keys.size())
+      prefetch_row(out[i + kPrefetchDistance].values, copies->columns);
+    if (out[i].values) copy((*copies)[i], out[i].values, copies->columns);
+  }
 }
 
 // A look-up misses the processor's cache three times: in the index, in the list of chunks, and in
@@ -163,6 +169,20 @@ void RowStore::make_array() {
   for (uint32_t number = 0; number < partitions_.size(); ++number) {
     partitions_[number] = std::make_unique<Partition>(shape_, number, array_.data());
   }
+}
+
+std::span<OwnedRow> FoundRows::find(const RowStore& store, std::span<const Key> keys,
+                                    const RowTargets* copies) {
+  removals_ = store.removals();
+  rows_.resize(keys.size());
+  store.find(keys, rows_, copies);
+  return rows_;
+}
+
+std::span<OwnedRow> FoundRows::find_or_create(RowStore& store, std::span<const Key> keys) {
+  if (removals_ != store.removals()) find(store, keys);
+  store.create_missing(keys, rows_);
+  return rows_;
 }
 
 }  // namespace hemiola::table

@@ -28,7 +28,7 @@ class RowStore {
   // Any thread may call the next five methods.
 
   // out[i].values is nullptr if the row does not exist or is not owned here. If `copies` is given,
-  // the rows are also copied while they are in the processor's cache; the table must be sparse.
+  // the rows are also copied while they are in the processor's cache.
   void find(std::span<const Key> keys, std::span<OwnedRow> out,
             const RowTargets* copies = nullptr) const;
   // Completes a result of find(): creates the missing rows of owned partitions. If `admit_after` is
@@ -82,6 +82,22 @@ class RowStore {
   std::vector<Partition*> owned_;        // the same, but only those that this node owns
   std::vector<PushCounts> push_counts_;  // by partition; empty if every push creates its row
   uint64_t removals_ = 0;
+};
+
+// The rows of one list of keys. A push usually follows a pull of the same keys, and then reuses the
+// pull's look-up.
+class FoundRows {
+ public:
+  // See RowStore::find() and RowStore::create_missing(). REQUIRES: `keys` are those of the earlier
+  // calls since forget().
+  std::span<OwnedRow> find(const RowStore& store, std::span<const Key> keys,
+                           const RowTargets* copies = nullptr);
+  std::span<OwnedRow> find_or_create(RowStore& store, std::span<const Key> keys);
+  void forget() { removals_.reset(); }
+
+ private:
+  std::vector<OwnedRow> rows_;
+  std::optional<uint64_t> removals_;  // RowStore::removals() at the last look-up
 };
 
 }  // namespace hemiola::table

@@ -4,8 +4,6 @@
 
 #include <numeric>
 
-#include "hemiola/table/store/row_finder.h"
-
 namespace hemiola::table {
 namespace {
 
@@ -32,9 +30,9 @@ TEST(RowStore, Owned_rows_start_with_their_initial_values_and_never_move) {
     RowStore store(spec);
     own_even_partitions(store);
     const std::vector<Key> keys = keys_up_to(50'001, spec.sparse());
-    RowFinder early(store), late(store);
-    const auto first = early.find_or_create(std::span(keys).first(100));
-    const auto all = late.find_or_create(keys);
+    FoundRows early, late;
+    const auto first = early.find_or_create(store, std::span(keys).first(100));
+    const auto all = late.find_or_create(store, keys);
     std::vector<float> initial(4);
     for (size_t i = 0; i < keys.size(); ++i) {
       ASSERT_EQ(all[i].values != nullptr, store.partitioning().partition_of(keys[i]) % 2 == 0);
@@ -52,9 +50,10 @@ TEST(RowStore, A_lookup_creates_no_row_and_a_finder_later_sees_rows_that_another
   RowStore store(spec);
   own_even_partitions(store);
   const std::vector<Key> keys = keys_up_to(100, true);
-  RowFinder reader(store), other(store);
-  for (const OwnedRow& row : reader.find(keys)) EXPECT_EQ(row.values, nullptr);
-  const auto created = other.find_or_create(keys), found = reader.find_or_create(keys);
+  FoundRows reader, other;
+  for (const OwnedRow& row : reader.find(store, keys)) EXPECT_EQ(row.values, nullptr);
+  const auto created = other.find_or_create(store, keys),
+             found = reader.find_or_create(store, keys);
   EXPECT_TRUE(std::ranges::equal(created, found, {}, &OwnedRow::values, &OwnedRow::values));
 }
 
@@ -66,16 +65,17 @@ TEST(RowStore, Removed_rows_give_up_their_memory_and_the_others_are_still_found)
   const size_t empty_bytes = partition.bytes();
   std::vector<Key> keys = keys_up_to(500'000, true);
   std::erase_if(keys, [&](Key key) { return store.partitioning().partition_of(key) != 5; });
-  RowFinder finder(store);
+  FoundRows finder;
   for (const uint32_t kept_every : {2U, 100U}) {
-    finder.find_or_create(keys);
+    finder.find_or_create(store, keys);
     std::vector<uint32_t> removed;
-    for (const OwnedRow& row : finder.find(keys)) row.values[0] = static_cast<float>(row.slot);
+    for (const OwnedRow& row : finder.find(store, keys))
+      row.values[0] = static_cast<float>(row.slot);
     for (uint32_t slot = 0; slot < keys.size(); ++slot) {
       if (slot % kept_every != 1) removed.push_back(slot);
     }
     store.remove_rows(5, removed);
-    const auto rows = finder.find_or_create(keys);
+    const auto rows = finder.find_or_create(store, keys);
     for (uint32_t i = 0; i < keys.size(); ++i) {
       ASSERT_EQ(store.key_of(rows[i]), keys[i]);
       ASSERT_EQ(rows[i].values[0] == static_cast<float>(i), i % kept_every == 1);
@@ -97,8 +97,8 @@ TEST(RowStore, A_backup_gets_its_index_when_it_becomes_the_owner) {
   const size_t without_index = backup.bytes();
   store.own(5, true);
   EXPECT_LE(backup.bytes() - without_index, 11 * keys.size());
-  RowFinder finder(store);
-  const auto rows = finder.find(keys);
+  FoundRows finder;
+  const auto rows = finder.find(store, keys);
   for (uint32_t slot = 0; slot < keys.size(); ++slot)
     ASSERT_EQ(rows[slot].values, backup.row(slot));
 }
