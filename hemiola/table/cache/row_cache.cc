@@ -30,7 +30,6 @@ RowCache::RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_
       shift_(static_cast<uint32_t>(std::bit_width(
           std::min(kCacheChunkFloats / stride_, std::clamp<size_t>(capacity, 16, 1024)) / 2))),
       mask_((1U << shift_) - 1),
-      pool_(slot_bytes_ << shift_),
       rounds_(nodes) {}
 
 void RowCache::find(std::span<const Key> keys, std::vector<uint32_t>& slots) const {
@@ -48,7 +47,7 @@ uint32_t RowCache::find_or_insert(Key key, NodeId owner) {
   if (slot != next) return slot;
   if (free_slots_.empty()) {
     if (slots_++ >> shift_ == chunks_.size()) {
-      chunks_.push_back(static_cast<std::byte*>(pool_.allocate()));
+      chunks_.push_back(static_cast<std::byte*>(pool_.allocate(slot_bytes_ << shift_)));
     }
   } else {
     free_slots_.pop_back();
@@ -74,7 +73,7 @@ void RowCache::release_memory() {
     if (is_free && slot + 1 == slots_) --slots_;
     is_chunk_free &= is_free;
     if ((slot & mask_) == 0 && std::exchange(is_chunk_free, true))
-      pool_.release_pages(chunks_[slot >> shift_]);
+      pool_.release_pages(chunks_[slot >> shift_], slot_bytes_ << shift_);
   }
   std::erase_if(free_slots_, [&](uint32_t slot) { return slot >= slots_; });
   // The released slots are reused last.

@@ -1,6 +1,7 @@
 #include "hemiola/table/store/chunk_pool.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace hemiola::table {
 namespace {
@@ -12,36 +13,37 @@ constexpr size_t kLargeSlabBytes = size_t{64} << 20;
 
 }  // namespace
 
-void* ChunkPool::allocate() {
-  const size_t in_use = chunks_in_use_++ * bytes_;
-  if (!free_.empty()) {
-    void* const chunk = free_.back();
-    free_.pop_back();
+void* ChunkPool::allocate(size_t bytes) {
+  const size_t in_use = std::exchange(bytes_in_use_, bytes_in_use_ + bytes);
+  if (std::vector<void*>& free = free_[bytes]; !free.empty()) {
+    void* const chunk = free.back();
+    free.pop_back();
     return chunk;
   }
-  if (slabs_.empty() || used_in_last_slab_ == slabs_.back().size()) {
-    const size_t wanted = in_use < kSmallPoolBytes ? in_use : kLargeSlabBytes;
-    slabs_.emplace_back(std::max<size_t>(1, wanted / bytes_) * bytes_);
+  bytes = (bytes + 63) / 64 * 64;
+  if (slabs_.empty() || used_in_last_slab_ + bytes > slabs_.back().size()) {
+    slabs_.emplace_back(in_use < kSmallPoolBytes ? (in_use / bytes + 1) * bytes
+                                                 : std::max(kLargeSlabBytes, bytes));
     used_in_last_slab_ = 0;
   }
-  used_in_last_slab_ += bytes_;
-  return slabs_.back().data() + used_in_last_slab_ - bytes_;
+  return slabs_.back().data() + std::exchange(used_in_last_slab_, used_in_last_slab_ + bytes);
 }
 
-void ChunkPool::free(void* chunk) {
-  if (--chunks_in_use_ == 0) {
+void ChunkPool::free(void* chunk, size_t bytes) {
+  bytes_in_use_ -= bytes;
+  if (bytes_in_use_ == 0) {
     slabs_.clear();
     return free_.clear();
   }
-  release_pages(chunk);
-  free_.push_back(chunk);
+  release_pages(chunk, bytes);
+  free_[bytes].push_back(chunk);
 }
 
-void ChunkPool::release_pages(void* chunk) {
+void ChunkPool::release_pages(void* chunk, size_t bytes) {
   const auto* const at = static_cast<std::byte*>(chunk);
   for (const Arena<std::byte>& slab : slabs_) {
     if (at < slab.data() || at >= slab.data() + slab.size()) continue;
-    return slab.release(static_cast<size_t>(at - slab.data()), bytes_);
+    return slab.release(static_cast<size_t>(at - slab.data()), bytes);
   }
 }
 

@@ -31,7 +31,7 @@ KeyBatch& KeyBatcher::batch_of(std::span<const Key> list) {
 }
 
 void KeyBatcher::remove_repetitions(std::span<const Key> list, KeyBatch& batch) {
-  cells_.assign(std::bit_ceil(3 * list.size() + 2), 0);
+  cells_.assign(std::bit_ceil(2 * list.size() + 2), 0);
   const int shift = 64 - std::countr_zero(cells_.size());
   const size_t mask = cells_.size() - 1;
   // keys[0] stands for a free cell. It is set to the key that is being looked up, so that one

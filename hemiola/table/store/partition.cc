@@ -43,10 +43,7 @@ Partition::Partition(PartitionShape& shape, uint32_t number, float* table)
 
 Partition::~Partition() {
   free_index();
-  if (!in_pool_) return;
-  for (size_t chunk = 0; chunk < chunks_.size(); ++chunk) {
-    pool_of_chunk(chunk).free(chunks_[chunk] - shape_.key_floats);
-  }
+  while (in_pool_ && !chunks_.empty()) free_last_chunk();
 }
 
 size_t Partition::rows_in_chunk(size_t chunk) const {
@@ -54,13 +51,17 @@ size_t Partition::rows_in_chunk(size_t chunk) const {
                               : shape_.partitioning.rows_in(0);
 }
 
-ChunkPool& Partition::pool_of_chunk(size_t chunk) const {
-  const size_t rows = rows_in_chunk(chunk);
-  return shape_.row_pools.try_emplace(rows, rows * shape_.stride * sizeof(float)).first->second;
+size_t Partition::bytes_of_chunk(size_t chunk) const {
+  return rows_in_chunk(chunk) * shape_.stride * sizeof(float);
+}
+
+void Partition::free_last_chunk() {
+  shape_.row_pool.free(chunks_.back() - shape_.key_floats, bytes_of_chunk(chunks_.size() - 1));
+  chunks_.pop_back();
 }
 
 void Partition::add_chunk() {
-  void* const memory = pool_of_chunk(chunks_.size()).allocate();
+  void* const memory = shape_.row_pool.allocate(bytes_of_chunk(chunks_.size()));
   chunks_.push_back(static_cast<float*>(memory) + shape_.key_floats);
 }
 
@@ -167,8 +168,7 @@ void Partition::remove(std::span<const uint32_t> slots) {
   }
   size_ = kept;
   const size_t chunks = size_ == 0 ? 0 : shape_.layout.position_of(size_ - 1).chunk + 1;
-  for (; chunks_.size() > chunks; chunks_.pop_back())
-    pool_of_chunk(chunks_.size() - 1).free(chunks_.back() - shape_.key_floats);
+  while (chunks_.size() > chunks) free_last_chunk();
   if (has_flags_) flags_.resize(chunks);
   rebuild_index();
 }
@@ -180,7 +180,8 @@ void Partition::insert_into_index(uint32_t slot, uint64_t hash) {
 }
 
 void Partition::free_index() {
-  if (!index_.empty()) shape_.index_pools.at(index_.size()).free(index_.data());
+  if (!index_.empty())
+    shape_.index_pools.at(index_.size()).free(index_.data(), index_.size_bytes());
   index_ = {};
 }
 
@@ -191,9 +192,8 @@ void Partition::rebuild_index() {
   const size_t min_entries = std::max<size_t>(16, size_t{size_} * 5 / 3);
   const size_t power = std::bit_ceil(min_entries),
                entries = power / 4 * 3 >= min_entries ? power / 4 * 3 : power;
-  ChunkPool& pool =
-      shape_.index_pools.try_emplace(entries, entries * sizeof(uint32_t)).first->second;
-  index_ = {static_cast<uint32_t*>(pool.allocate()), entries};
+  void* const memory = shape_.index_pools[entries].allocate(entries * sizeof(uint32_t));
+  index_ = {static_cast<uint32_t*>(memory), entries};
   std::ranges::fill(index_, 0);
   for (uint32_t slot = 0; slot < size_; ++slot) insert_into_index(slot, hash_of(key(slot)));
 }

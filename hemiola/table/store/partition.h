@@ -61,9 +61,8 @@ struct PartitionShape {
   const uint32_t key_floats;  // the floats before each row that hold its key; 0 if dense
   const size_t stride;        // floats from one row to the next
   const ChunkLayout layout;
-  // The allocators of chunks, by the number of rows in a chunk.
-  std::map<size_t, ChunkPool> row_pools;
-  // The allocators of hash indexes, by their number of entries.
+  ChunkPool row_pool;
+  // By the number of entries, so that a pool is freed when all indexes have outgrown it.
   std::map<size_t, ChunkPool> index_pools;
 };
 
@@ -136,7 +135,8 @@ class Partition {
   size_t home_of(uint64_t hash) const { return (hash & UINT32_MAX) * index_.size() >> 32; }
   size_t after(size_t at) const { return at + 1 == index_.size() ? 0 : at + 1; }
   size_t rows_in_chunk(size_t chunk) const;
-  ChunkPool& pool_of_chunk(size_t chunk) const;
+  size_t bytes_of_chunk(size_t chunk) const;
+  void free_last_chunk();
   void add_chunk();
   void insert_into_index(uint32_t slot, uint64_t hash);
   void rebuild_index();
