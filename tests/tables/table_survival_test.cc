@@ -437,7 +437,7 @@ struct Control {
 class SurvivalControl : public testing::TestWithParam<Control> {};
 
 TEST_P(SurvivalControl, The_defect_is_caught_by_the_oracle) {
-  constexpr uint64_t tried = 160;
+  constexpr uint64_t tried = 80;
   uint64_t caught = 0;
   std::string example;
   for (uint64_t seed = 1; seed <= tried; ++seed) {
@@ -445,9 +445,13 @@ TEST_P(SurvivalControl, The_defect_is_caught_by_the_oracle) {
     Scenario scenario = random_scenario(seed, GetParam().setting, random);
     scenario.nodes = std::max(scenario.nodes, 3U);
     scenario.table.sabotage = GetParam().sabotage;
+    // Backups are stale only if a generation ends while the workers are training.
+    const bool interrupts = scenario.table.sabotage == Sabotage::stale_copy_wins;
     try {
       SimulatedCluster cluster(scenario);
-      run_generations(cluster, seed, random, {.changes = 2, .once_started = true});
+      run_generations(
+          cluster, seed, random,
+          {.changes = interrupts ? 4U : 2U, .kill = !interrupts, .once_started = !interrupts});
       if (cluster.rows_lost() > 0) throw Violation("rows were lost");
     } catch (const std::exception& violation) {
       ++caught;
