@@ -149,6 +149,71 @@ Peak measure_peak(const Case& c, uint32_t steps) {
   return peak;
 }
 
+// Two nodes with a table that bypasses the cache. Only the first one runs `work`.
+SimulatedOutcome run_uncached(const std::function<void(Client&, WorkerPort&)>& work) {
+  TableOptions table;
+  table.spec = {.name = "rows", .rows = 0, .row_length = kRowLength};
+  table.spec.optimizer = sgd(1);
+  table.staleness = parse_staleness("ssp(3)");
+  SimulatedJob job;
+  job.nodes = 2;
+  job.setup = {.tables = {table}, .cache_bytes = kCacheBytes};
+  job.work = [&](WorkerPort& port, TableSet& tables) {
+    Client client(tables, port);
+    if (port.worker().value == 0) work(client, port);
+    client.barrier();
+  };
+  const SimulatedOutcome outcome = simulate(job, {});
+  EXPECT_EQ(outcome.violation, "");
+  return outcome;
+}
+
+TEST(UncachedRows, Stay_within_the_budget_of_the_cache_if_the_program_never_ends_its_step) {
+  run_uncached([](Client& client, WorkerPort& port) {
+    std::vector<float> values(kKeysPerStep * kRowLength);
+    for (uint32_t i = 0; i < 300; ++i) {
+      client.intend(kTable, keys_of_step(port.worker(), i + 1), Clock{1}, Clock{2});
+      client.pull(kTable, keys_of_step(port.worker(), i), values);
+      ASSERT_LE(client.tables().memory().cache_bytes,
+                kCacheBytes + 2 * values.size() * sizeof(float));
+    }
+  });
+}
+
+TEST(UncachedRows, Announced_rows_are_ready_in_whatever_pieces_they_are_pulled) {
+  run_uncached([](Client& client, WorkerPort& port) {
+    const std::vector<Key> keys = keys_of_step(port.worker(), 0);
+    client.intend(kTable, keys, Clock{1}, Clock{2});
+    port.spend(milliseconds(10));
+    client.tick();
+    std::vector<float> row(kRowLength);
+    for (const Key key : keys) {
+      client.pull(kTable, {&key, 1}, row);
+      client.push(kTable, {&key, 1}, row);
+    }
+    EXPECT_GT(client.stats()[0].remote_rows, 0U);
+    EXPECT_EQ(client.stats()[0].missed_rows, 0U);
+  });
+}
+
+TEST(UncachedRows, A_push_to_the_keys_of_a_pull_does_not_send_them_again) {
+  uint64_t pushed = 0;
+  const auto bytes = [&](bool reorders) {
+    const auto work = [&](Client& client, WorkerPort& port) {
+      std::vector<Key> keys = keys_of_step(port.worker(), 0);
+      std::vector<float> values(keys.size() * kRowLength);
+      client.pull(kTable, keys, values);
+      if (reorders) std::ranges::reverse(keys);
+      client.push(kTable, keys, values);
+      pushed = client.stats()[0].pushed_rows;
+    };
+    return run_uncached(work).bytes_sent;
+  };
+  const uint64_t saved = bytes(true) - bytes(false);
+  EXPECT_GT(pushed, 1U);
+  EXPECT_EQ(saved, pushed * sizeof(Key));
+}
+
 class BoundedMemory : public testing::TestWithParam<Case> {};
 
 // Even in the short job, each node uses more rows of other nodes than its cache can hold.

@@ -34,6 +34,7 @@ bool StepAccess::request(Clock clock, NodeId owner, std::span<const Key> keys) {
   if (!request) return false;
   calls_.add_request(request);
   stats_.bytes_out += request->keys.size() * table_.format.key_bytes();
+  if (is_over_budget()) steps_.erase(std::next(step), steps_.end());  // instead of renewing them
   while (++step != steps_.end() && table_.options.sabotage != Sabotage::renewal_skipped) {
     if (auto renewed = step->second->renew(owner, request->keys))
       calls_.add_request(std::move(renewed));
@@ -51,7 +52,9 @@ void StepAccess::request_announced(ReadTime time) {
   drop_stale_steps(time);
   announced_.erase(announced_.begin(), announced_.lower_bound(time.clock));
   const Clock last = time.clock + std::min(table_.policy.longest_lead(), kLongestLead);
-  while (!announced_.empty() && announced_.begin()->first <= last && !is_over_budget()) {
+  while (!announced_.empty() && announced_.begin()->first <= last) {
+    // Later steps may find room after a tick. This step and the next get what fits now.
+    if (is_over_budget() && announced_.begin()->first > time.clock + 1) return;
     const auto due = announced_.extract(announced_.begin());
     size_t rows = 0;
     for (const Announced& part : due.mapped()) rows += part.keys.size();
