@@ -52,6 +52,7 @@ enum class Kind : uint16_t {
 
   // Parameter tables (table/messages.h).
   table_frame = 0x0201,  // a bundle of requests, rows and updates
+  table_chunk = 0x0202,  // a part of a table_frame that is too large for one message
   acked = 0x021b,        // only acknowledges messages (StreamHead below)
 
   // Averaging (average/replicas/messages.h). Other schemes reuse some of these kinds, with meanings

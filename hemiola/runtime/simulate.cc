@@ -86,6 +86,7 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
     case Kind::block_mean:
       return scaled(sizeof(GroupHead), miniature.dense_scale);
     case Kind::table_frame:
+    case Kind::table_chunk:
       return scaled(kWithoutValues, miniature.row_scale);
     default:
       return bytes;

@@ -12,7 +12,7 @@ namespace hemiola::table {
 
 struct Context {
   explicit Context(TableSet& table_set)
-      : tables(table_set), place(table_set.place()), frames(place) {}
+      : tables(table_set), place(table_set.place()), frames(place, table_set.max_message_bytes()) {}
 
   // Requests a timer event at this time or earlier. The request is forgotten at the next event, so
   // a component must repeat it in every event for as long as it needs the timer. A TableService

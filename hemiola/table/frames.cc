@@ -1,11 +1,11 @@
 #include "hemiola/table/frames.h"
 
-#include <cstddef>
-
 namespace hemiola::table {
 
-Frames::Frames(const Place& place)
-    : self_(place.self), streams_(place.participants()), drafts_(place.participants()) {}
+Frames::Frames(const Place& place, size_t max_message_bytes)
+    : self_(place.self),
+      streams_(place.participants(), max_message_bytes),
+      drafts_(place.participants()) {}
 
 Writer& Frames::open(NodeId to, Section kind, TableId table, size_t expected_bytes) {
   Draft& draft = drafts_[to.value];
@@ -21,7 +21,8 @@ Writer& Frames::open(NodeId to, Section kind, TableId table, size_t expected_byt
     touched_.push_back(to);
   }
   draft.section_at = draft.writer->size();
-  draft.writer->put(SectionHead{kind, static_cast<uint16_t>(table.value)});
+  draft.section = {static_cast<uint8_t>(kind), static_cast<uint16_t>(table.value), 0};
+  draft.writer->put(draft.section);
   const size_t body_at = draft.writer->size();
   draft.writer->skip(expected_bytes + 128);
   draft.writer->rewind(body_at);
@@ -29,9 +30,8 @@ Writer& Frames::open(NodeId to, Section kind, TableId table, size_t expected_byt
 }
 
 void Frames::close_section(Draft& draft) {
-  const size_t bytes = draft.writer->size() - draft.section_at - sizeof(SectionHead);
-  draft.writer->patch(draft.section_at + offsetof(SectionHead, bytes),
-                      static_cast<uint32_t>(bytes));
+  draft.section.bytes = draft.writer->size() - draft.section_at - sizeof(SectionHead);
+  draft.writer->patch(draft.section_at, draft.section);
 }
 
 void Frames::send(NodeId to) {
@@ -41,7 +41,7 @@ void Frames::send(NodeId to) {
   if (to == self_) {
     split(self_, std::move(*draft.writer).take());
   } else {
-    streams_.send(to, Kind::table_frame, std::move(*draft.writer), *out_);
+    streams_.send(to, std::move(*draft.writer), *out_);
   }
   draft.writer.reset();
 }
@@ -49,16 +49,16 @@ void Frames::send(NodeId to) {
 void Frames::flush() {
   for (const NodeId node : touched_) {
     send(node);
-    if (node != self_) streams_.acknowledge(node, false, *out_);
+    if (node != self_) streams_.flush(node, *out_);
   }
   touched_.clear();
 }
 
 bool Frames::receive(const Envelope& envelope) {
   if (envelope.from.value >= drafts_.size() || envelope.from == self_) return true;
-  if (envelope.body.size() < sizeof(StreamHead)) return false;
   touched_.push_back(envelope.from);
-  return !streams_.accept(envelope) || split(envelope.from, envelope.body);
+  const std::optional<Bytes> frame = streams_.receive(envelope);
+  return frame && (frame->empty() || split(envelope.from, *frame));
 }
 
 bool Frames::receive_own() {
@@ -74,14 +74,15 @@ bool Frames::split(NodeId from, const Bytes& frame) {
     const size_t at = frame.size() - reader.left();
     reader.skip(head.bytes);
     if (!reader.ok() || head.bytes % sizeof(float) != 0) return false;
-    received_.push_back({from, head.kind, TableId{head.table}, frame.slice(at, head.bytes)});
+    received_.push_back({from, static_cast<Section>(head.kind),
+                         TableId{static_cast<uint32_t>(head.table)}, frame.slice(at, head.bytes)});
   }
   return true;
 }
 
 size_t Frames::unacknowledged_bytes(NodeId peer) const {
   const auto& draft = drafts_[peer.value].writer;
-  return streams_.unacked_bytes(peer) + (draft ? draft->size() : 0);
+  return streams_.unacknowledged_bytes(peer) + (draft ? draft->size() : 0);
 }
 
 }  // namespace hemiola::table

@@ -1,4 +1,4 @@
-// Delivers the tables' messages reliably and in order (core/streams.h).
+// Delivers the tables' messages reliably and in order (frame_streams.h).
 //
 // The messages of one event for the same receiver become the *sections* of one *frame*, which is
 // sent when the event has been handled, or earlier if it grows large. A node may also send to
@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "hemiola/core/place.h"
-#include "hemiola/core/streams.h"
 #include "hemiola/core/wire.h"
+#include "hemiola/table/frame_streams.h"
 #include "hemiola/table/messages.h"
 
 namespace hemiola::table {
@@ -29,7 +29,7 @@ struct ReceivedSection {
 
 class Frames {
  public:
-  explicit Frames(const Place& place);
+  explicit Frames(const Place& place, size_t max_message_bytes = SIZE_MAX);
 
   // Frames go into `out` from now until flush().
   void begin_event(Outbox& out) { out_ = &out; }
@@ -46,18 +46,19 @@ class Frames {
   bool receive_own();
   std::deque<ReceivedSection>& received() { return received_; }
 
-  void link_restored(NodeId peer) { streams_.resend_unacked(peer, *out_); }
+  void link_restored(NodeId peer) { streams_.link_restored(peer, *out_); }
   size_t unacknowledged_bytes(NodeId peer) const;
 
  private:
   struct SectionHead {
-    Section kind{};
-    uint16_t table = 0;
-    uint32_t bytes = 0;
+    uint64_t kind : 8;
+    uint64_t table : 16;
+    uint64_t bytes : kFrameSizeBits;
   };
   struct Draft {
     std::optional<Writer> writer;
     size_t section_at = 0;  // where the last section begins
+    SectionHead section{};
   };
 
   static void close_section(Draft& draft);
@@ -66,7 +67,7 @@ class Frames {
   bool split(NodeId from, const Bytes& frame);
 
   const NodeId self_;
-  Streams streams_;
+  FrameStreams streams_;
   Outbox* out_ = nullptr;
   std::vector<Draft> drafts_;    // by node
   std::vector<NodeId> touched_;  // nodes that may have a draft or be owed an acknowledgement

@@ -13,7 +13,7 @@
 
 namespace hemiola::table {
 
-enum class Section : uint16_t {
+enum class Section : uint8_t {
   // Clocks (clock_tree.h)
   mark,      // ClockMark: the clock of the sender, or of its subtree
   progress,  // ClockMark, from a parent in the tree: the clock of the whole job

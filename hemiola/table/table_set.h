@@ -31,6 +31,8 @@ struct TableSetup {
   // The memory for copies of other nodes' rows, in all tables together. The rows that the current
   // steps of the node's workers are using may exceed it.
   size_t cache_bytes = size_t{256} << 20;
+  // Larger frames are sent in chunks. Lists of rows are cut so that they stay below the default.
+  size_t max_message_bytes = size_t{4} << 20;
 };
 
 class TableSet {
@@ -58,6 +60,7 @@ class TableSet {
   uint64_t identity() const { return identity_; }
   static uint64_t identity_of_initial_node(NodeId rank);  // of a node that began with the job
   uint32_t copies() const { return std::min(setup_.copies, place_.nodes); }
+  size_t max_message_bytes() const { return setup_.max_message_bytes; }
   const Sampling& sampling() const { return setup_.sampling; }
 
   uint32_t size() const { return static_cast<uint32_t>(tables_.size()); }

@@ -33,10 +33,10 @@ TEST(TableSet, Every_row_has_one_owner_and_a_node_stores_only_its_share_and_its_
   }
 }
 
-TEST(TableSet, A_rotated_partition_that_would_not_fit_into_a_message_is_refused) {
-  const TableOptions table = dense_options(40'000'000);
-  EXPECT_THROW(in_partitions(table, {{"all", 0, 40'000'000, 2}}), Error);
-  EXPECT_NO_THROW(in_partitions(table, {{"all", 0, 40'000'000, 3}}));
+TEST(TableSet, A_rotated_partition_that_would_not_fit_into_a_row_is_refused) {
+  const TableOptions table = dense_options(1'280'000'000);
+  EXPECT_THROW(in_partitions(table, {{"all", 0, 1'280'000'000, 2}}), Error);
+  EXPECT_NO_THROW(in_partitions(table, {{"all", 0, 1'280'000'000, 3}}));
 }
 
 TEST(TableSet, Impossible_options_are_refused) {

@@ -87,8 +87,8 @@ class FuzzedNode {
     }
   }
   // Delivers arbitrary bytes as the first frame from node 1.
-  void receive_frame(const Bytes& frame) {
-    on(MessageArrived{{NodeId{1}, NodeId{0}, Generation{1}, Kind::table_frame, frame, {1, 0}}});
+  void receive_frame(Kind kind, const Bytes& frame) {
+    on(MessageArrived{{NodeId{1}, NodeId{0}, Generation{1}, kind, frame, {1, 0}}});
   }
 
  private:
@@ -181,7 +181,10 @@ void run_record(const Bytes& body) {
   }
 }
 
-void table_frame(const Bytes& body) { FuzzedNode(kTableKinds[0]).receive_frame(body); }
+void table_frame(const Bytes& body) {
+  for (const Kind kind : {Kind::table_frame, Kind::table_chunk})
+    FuzzedNode(kTableKinds[0]).receive_frame(kind, body);
+}
 
 }  // namespace
 

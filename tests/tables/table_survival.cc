@@ -32,6 +32,10 @@ class SimulatedCluster::Observer : public StateMachine {
     if (leaves_ && (starts || cluster_.leavers_released())) return;
     const auto before = static_cast<ptrdiff_t>(out.notices.size());
     machine_.on(event, now, out);
+    for (const Outbox::Send& send : out.sends) {
+      if (send.body.size() > cluster_.scenario_.max_message_bytes)
+        throw Violation("a message is too large");
+    }
     out.notices.erase(std::remove_if(out.notices.begin() + before, out.notices.end(),
                                      [&](const Notice& emitted) { return consumes(emitted); }),
                       out.notices.end());
@@ -188,7 +192,9 @@ TableSetup Scenario::make_setup() const {
                          .seed = seed};
   }
   variation.apply(options);
-  return variation.setup({options});
+  TableSetup setup = variation.setup({options});
+  setup.max_message_bytes = max_message_bytes;
+  return setup;
 }
 
 SimulatedCluster::SimulatedCluster(Scenario scenario)

@@ -35,6 +35,7 @@ struct Scenario {
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
   TableOptions table;  // make_setup() fills in its name, size and initial values
+  size_t max_message_bytes = TableSetup{}.max_message_bytes;  // a larger one is a Violation
   oracle::Variation variation = {.copies = 2};
 
   uint32_t cells() const { return (nodes + joining_nodes) * workers_per_node; }

@@ -252,6 +252,25 @@ TEST_P(Survival, Migration_during_training_loses_no_row_and_duplicates_no_update
   EXPECT_GE(cut_short, seed_range.size() / 4);
 }
 
+TEST_P(Survival, Partitions_that_exceed_the_largest_message_are_backed_up_and_recovered) {
+  const Seeds seed_range = seeds(8, 30);
+  const auto customise = [](Scenario& scenario, Random& random) {
+    scenario.nodes = std::min(scenario.nodes, 4U);
+    scenario.joining_nodes = 100;  // makes the rows long
+    scenario.max_message_bytes = 64 + random.below(scenario.cells() * sizeof(float) - 64);
+    if (scenario.seed % 2 == 0) scenario.table.large_bytes = 0;
+  };
+  uint32_t cut_short = 0;
+  const Totals totals =
+      sweep(seed_range, customise, [&](SimulatedCluster& cluster, Random& random) {
+        const uint64_t seed = cluster.scenario().seed;
+        return seed % 2 == 0
+                   ? run_with_migrations(cluster, random, cut_short)
+                   : run_generations(cluster, seed, random, {.changes = 3, .leave_chance = 0.2});
+      });
+  EXPECT_GE(totals.failures, seed_range.size() / 2);
+}
+
 TEST(SurvivalDuringMigration, An_incomplete_handover_is_caught) {
   uint32_t caught = 0, cut_short = 0;
   for (uint64_t seed = 1; seed <= 20; ++seed) {

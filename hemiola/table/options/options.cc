@@ -9,8 +9,8 @@
 namespace hemiola {
 namespace {
 
-// A partition is sent in one message, and links refuse messages above 256 MiB.
-constexpr uint64_t kLargestPartitionBytes = 250'000'000;
+// A partition is one row of its table, and the length of a row has 32 bits.
+constexpr uint64_t kLargestPartitionBytes = 8'000'000'000;
 
 bool cover_each_row_once(std::vector<RowPartitions> ranges, uint32_t rows) {
   std::ranges::sort(ranges, {}, &RowPartitions::first);
@@ -38,7 +38,7 @@ std::vector<TableOptions> in_partitions(const TableOptions& whole,
     const uint64_t floats = uint64_t{range.rows_in(0)} * spec.row_length;
     if (floats * sizeof(float) > kLargestPartitionBytes) {
       throw Error(fmt::format(
-          "a partition of table `{}` would take more than 250 MB; use more than {} partitions",
+          "a partition of table `{}` would take more than 8 GB; use more than {} partitions",
           spec.name, range.count));
     }
     TableOptions& table = tables.emplace_back(whole);

@@ -107,7 +107,7 @@ struct TableOptions {
 // Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
 // If a range is divided into `count` partitions, its row r (counted from the start of the range) is
 // in row r % count of its table, at offset (r / count) * row_length. Throws Error if the ranges do
-// not cover each row of `whole` once, or if a partition exceeds 250 MB.
+// not cover each row of `whole` once, or if a partition exceeds 8 GB.
 std::vector<TableOptions> in_partitions(const TableOptions& whole,
                                         const std::vector<RowPartitions>& ranges);
 
