@@ -33,9 +33,10 @@ enum class Section : uint8_t {
   push_status,  // PushStatus
 
   // Backups (recovery/replicator.h)
-  backup,      // the number of a batch, watermarks, then snapshots (recovery/snapshot.h)
-  drop,        // the number of a batch, then a list of partitions that the receiver should drop
-  backup_ack,  // the number of a batch that has arrived
+  backup,          // the number of a batch, watermarks, then snapshots (recovery/snapshot.h)
+  drop,            // the number of a batch, then a list of partitions that the receiver should drop
+  backup_ack,      // the number of a batch that has arrived
+  backup_request,  // to an owner, the number of a push that should become safe soon
 
   // Rotated partitions (rotation/rotation.h)
   partition_request,       // PartitionRequest

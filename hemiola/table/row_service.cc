@@ -106,6 +106,7 @@ bool RowService::handle(const ReceivedSection& section) {
     case Section::backup:
     case Section::drop:
     case Section::backup_ack:
+    case Section::backup_request:
       return replicator_.handle(section);
     case Section::push:
       return applier_.on_push(section.from, section.body);
@@ -184,6 +185,15 @@ void RowService::note_changes(std::span<const OwnedRow> rows, NodeId author) {
   }
 }
 
+void RowService::request_backups() {
+  if (!context_.tables.has_backups) return;
+  for (NodeId owner{0}; owner.value < context_.place.nodes; ++owner.value) {
+    if (const uint64_t push = table_.log.last_not_safe_at(owner); push > last_requested_push_)
+      context_.frames.open(owner, Section::backup_request, table_.id).put(push);
+  }
+  last_requested_push_ = flushed();
+}
+
 void RowService::poll() {
   server_.poll();
   replicator_.poll();
@@ -198,7 +208,8 @@ void RowService::advance(Clock complete, bool at_barrier) {
   server_.advance(complete, at_barrier);
   if (!at_barrier) return;
   last_barrier_ = complete;
-  // Workers usually wait for the backups next.
+  // Workers usually wait for the backups next, so all owners begin them without a request.
+  last_requested_push_ = flushed();
   if (context_.tables.has_backups) replicator_.request_sweep(true);
 }
 
@@ -346,6 +357,7 @@ TableService::Commit RowService::begin_commit(bool urgent) {
     parts->sender.write_back();
     parts->sender.finish();
   }
+  if (urgent) request_backups();
   // In a strict table, the pushes of the current clock are held back until all workers have ticked,
   // including the one that waits for this commit. So the commit covers only complete clocks.
   const bool strict = table_.options.staleness.strict;

@@ -38,6 +38,7 @@ class RowService final : public TableService {
   void flush(const FlushCall& call, RowUses& uses) override;
   void expire(ExpireCall& call) override;
   size_t backlog_bytes() const override;
+  void request_backups() override;
 
   // These are numbers of pushes. A push is delivered when it has been sent or, if
   // ClockTree::needs_push_acks(), acknowledged.
@@ -89,6 +90,7 @@ class RowService final : public TableService {
   uint32_t nodes_resending_ = 0;       // how many nodes' resent updates have not all arrived yet
   // The last completed sweep of `replicator_`.
   uint64_t reported_sweep_ = 0;
+  uint64_t last_requested_push_ = 0;  // flushed() at the last request_backups()
   Clock last_barrier_;
   // flushed() at the last advance(). Only strict tables use it.
   uint64_t last_push_of_complete_clocks_ = 0;

@@ -10,6 +10,8 @@ namespace {
 
 // Bounds the memory of the updates in flight, in all tables together.
 constexpr size_t kMostBacklogBytes = size_t{24} << 20;
+// Leaves the owners time to back up the pushes before the workers have to wait.
+constexpr size_t kBytesPerBackupRequest = kMostBacklogBytes / 3;
 
 }  // namespace
 
@@ -53,6 +55,10 @@ void Services::poll() {
   context_.wake = wake_of_others;
   if (!wakes_.empty()) context_.wake_at(wakes_.begin()->first);
   update_statuses();
+  if (backlog_bytes_ > requested_bytes_ + kBytesPerBackupRequest) {
+    for (const auto& service : services_) service->request_backups();
+    requested_bytes_ = backlog_bytes_;
+  }
   polls_ += used_.size();
   std::erase_if(used_, [&](size_t table) {
     statuses_[table].is_used = services_[table]->polls_after_every_event();
@@ -67,8 +73,10 @@ void Services::update_statuses() {
     Status& status = statuses_[table];
     holding_back_ -= std::exchange(status.holds_back_updates, service.holds_back_updates());
     holding_back_ += status.holds_back_updates;
-    backlog_bytes_ -= std::exchange(status.backlog_bytes, service.backlog_bytes());
-    backlog_bytes_ += status.backlog_bytes;
+    const size_t before = std::exchange(status.backlog_bytes, service.backlog_bytes());
+    backlog_bytes_ = backlog_bytes_ - before + status.backlog_bytes;
+    if (before > status.backlog_bytes)
+      requested_bytes_ -= std::min(requested_bytes_, before - status.backlog_bytes);
     const Duration time = service.time_between_commits();
     has_new_time |= std::exchange(status.time_between_commits, time) != time;
   }

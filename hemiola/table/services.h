@@ -63,6 +63,8 @@ class Services {
   size_t holding_back_ = 0;
   size_t backlog_bytes_ = 0;
   Duration time_between_commits_;
+
+  size_t requested_bytes_ = 0;  // the part of the backlog whose backups have been requested
 };
 
 }  // namespace hemiola::table

@@ -58,6 +58,8 @@ class TableService {
   virtual void reserve(ReserveCall&) {}
   // The size of the logged pushes that will become safe even if this node's workers wait.
   virtual size_t backlog_bytes() const { return 0; }
+  // Asks the owners to make all pushes so far safe soon.
+  virtual void request_backups() {}
 
   // flushed() stands for the updates passed on so far. They are delivered when they have reached
   // their owners or are certain to arrive before any later mark. Only then may a clock be

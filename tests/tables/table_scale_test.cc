@@ -80,6 +80,52 @@ TEST_P(ControlMessages, Grow_at_most_as_the_logarithm_of_the_number_of_nodes) {
 INSTANTIATE_TEST_SUITE_P(Schemes, ControlMessages, testing::Values("bsp", "ssp(3)", "async"),
                          [](const auto& scheme) { return alphanumeric(scheme.param); });
 
+struct BusyJob {
+  double bytes = 0;
+  Duration time;
+};
+
+// In each step of 20 ms, the first of three nodes changes all of a table's rows of 1 kB.
+BusyJob run_busy_job(uint32_t copies, uint32_t rows, bool waits_for_backups) {
+  TableOptions table;
+  table.spec = {.name = "rows", .rows = rows, .row_length = 256};
+  table.staleness = parse_staleness("async");
+  SimulatedJob job;
+  job.nodes = 3;
+  job.setup = {.tables = {table}, .copies = copies};
+  job.work = [&](WorkerPort& port, TableSet& tables) {
+    Client client(tables, port);
+    std::vector<Key> keys;
+    for (Key key{0}; key.value < rows; ++key.value) keys.push_back(key);
+    const std::vector<float> ones(keys.size() * table.spec.row_length, 1);
+    for (int step = 0; step < 30 && port.worker() == WorkerId{0}; ++step) {
+      port.spend(milliseconds(20));
+      client.push(kTable, keys, ones);
+      client.tick();
+      client.request_safe_point(waits_for_backups);
+    }
+    client.barrier();
+  };
+  sim::WorldOptions world;
+  world.network.nic_bytes_per_second = 1e10;
+  world.hashes_messages = false;
+  const SimulatedOutcome outcome = simulate(job, world);
+  EXPECT_EQ(outcome.violation, "");
+  return {static_cast<double>(outcome.bytes_sent), outcome.world.end - Instant{}};
+}
+
+TEST(Backups, Hot_rows_are_sent_in_every_step_only_if_a_worker_waits_for_that) {
+  const BusyJob without = run_busy_job(1, 2048, false);
+  const BusyJob lazy = run_busy_job(2, 2048, false), awaited = run_busy_job(2, 2048, true);
+  EXPECT_LT(lazy.bytes - without.bytes, (awaited.bytes - without.bytes) / 3);
+  EXPECT_LT(awaited.time.seconds(), 1.5 * without.time.seconds());
+}
+
+TEST(Backups, Are_renewed_before_a_full_log_holds_up_a_worker) {
+  EXPECT_LT(run_busy_job(2, 8192, false).time.seconds(),
+            1.1 * run_busy_job(1, 8192, false).time.seconds());
+}
+
 struct Case {
   const char* placement;
   const char* scheme;

@@ -54,6 +54,11 @@ NodeId PushLog::slowest_owner() const {
   return NodeId{static_cast<uint32_t>(slowest - owners_.begin())};
 }
 
+uint64_t PushLog::last_not_safe_at(NodeId owner) const {
+  const auto& not_safe = owners_[owner.value].not_safe;
+  return not_safe.empty() ? 0 : not_safe.back().number;
+}
+
 void PushLog::begin_generation(uint32_t nodes) {
   owners_.assign(nodes, {});
   bytes_ = 0;

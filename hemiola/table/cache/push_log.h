@@ -48,6 +48,7 @@ class PushLog {
   size_t bytes() const { return bytes_; }  // of the pushes that are not safe yet
   // The owner to which the largest share of those bytes was sent.
   NodeId slowest_owner() const;
+  uint64_t last_not_safe_at(NodeId owner) const;  // the number of that push, or 0
 
   // Forgets where the pushes were sent. The caller then resends pushes_to_resend(), calls sent()
   // for each, and ends with trim().

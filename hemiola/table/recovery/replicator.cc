@@ -9,6 +9,11 @@ namespace {
 
 constexpr size_t kSweepWindowBytes = size_t{8} << 20;
 constexpr uint64_t kSweepsInFlight = 2;
+// In units of TableOptions::sync_interval. Sweeps that nobody waits for aim at sending
+// `large_bytes` in the first time, which by default is 6.5 MB/s for all tables together. The second
+// bounds the work that a failure repeats.
+constexpr size_t kIntervalsPerLargeTable = 256;
+constexpr size_t kMostIntervalsBetweenSweeps = 50;
 
 // Repairs get a smaller window, so that they never keep a sweep from being sent. The window is at
 // most a quarter of `large_bytes`, so repairing a large table takes several round trips, even in
@@ -88,20 +93,33 @@ void Replicator::poll() {
   retire_batches();
 }
 
+Duration Replicator::time_between_sweeps() const {
+  const TableOptions& options = table_.options;
+  // Nothing else limits the logs of a strict table.
+  if (!requested_pushes_.empty() || options.staleness.strict) return options.sync_interval;
+  const size_t intervals =
+      std::clamp<size_t>(swept_bytes_ * kIntervalsPerLargeTable / (options.large_bytes + 1), 1,
+                         kMostIntervalsBetweenSweeps);
+  return Duration{options.sync_interval.ns * static_cast<int64_t>(intervals)};
+}
+
 bool Replicator::may_begin_sweep() {
   if (changed_partitions_.empty())
     return requested_sweep_ > begun_.number || applied_ != begun_.applied;
   if (urgent_sweep_ > begun_.number) return true;
   if (begun_.number >= arrived_.number + kSweepsInFlight) return false;
-  if (context_.now < next_sweep_) context_.wake_at(next_sweep_);
-  return context_.now >= next_sweep_;
+  const Instant due = swept_at_ + time_between_sweeps();
+  if (context_.now < due) context_.wake_at(due);
+  return context_.now >= due;
 }
 
 void Replicator::continue_sweep() {
   if (!sweep_) {
     sweep_ = begun_ = {begun_.number + 1, applied_};
     left_in_sweep_ = changed_partitions_.size();
-    if (left_in_sweep_ > 0) next_sweep_ = context_.now + table_.options.sync_interval;
+    if (left_in_sweep_ > 0) swept_at_ = context_.now, swept_bytes_ = 0;
+    std::erase_if(requested_pushes_,
+                  [&](const auto& push) { return push.second <= applied_[push.first.value]; });
   }
   if (left_in_sweep_ > 0) {
     Batch& batch = begin_batch();
@@ -111,6 +129,7 @@ void Replicator::continue_sweep() {
       if (!table_.store->owned(partition)->state.changed.empty() || copies_[partition].is_rewritten)
         send_snapshot(partition, {}, batch);
     }
+    swept_bytes_ += batch.bytes;
     if (left_in_sweep_ > 0) return;
   }
   // Batches retire in order, so the sweep has arrived once the latest batch is acknowledged.
@@ -195,7 +214,10 @@ void Replicator::send_snapshot(uint32_t number, std::span<const NodeId> new_foll
 void Replicator::append_to_section(NodeId to, const Bytes& snapshot, Batch& batch) {
   Writer*& section = open_sections_[to];
   if (section == nullptr) {
-    section = &context_.frames.open(to, Section::backup, table_.id, snapshot.size());
+    // The partitions of a sweep have similar numbers of changes.
+    const size_t expected = snapshot.size() + std::min(snapshot.size() * left_in_sweep_,
+                                                       kSectionBytes + kSectionBytes / 8);
+    section = &context_.frames.open(to, Section::backup, table_.id, expected);
     write_watermarks(watermarks(), section->put(batch.number));
     ++batch.missing_acks;
   }
@@ -235,6 +257,11 @@ void Replicator::retire_batches() {
 bool Replicator::handle(const ReceivedSection& section) {
   Reader reader(section.body);
   const auto number = reader.get<uint64_t>();
+  if (section.kind == Section::backup_request) {
+    if (begun_.number == 0 || number > begun_.applied[section.from.value])
+      requested_pushes_[section.from] = number;
+    return reader.finished();
+  }
   if (section.kind == Section::backup_ack) {
     const auto batch = std::ranges::find(batches_, number, &Batch::number);
     if (batch == batches_.end() || batch->missing_acks == 0) return false;

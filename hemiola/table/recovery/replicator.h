@@ -4,6 +4,9 @@
 // - A *sweep* sends the changed rows of every partition to its followers.
 // - A *repair* sends a whole partition to a new follower, and then drops the unwanted copies.
 //
+// A sweep sends a row once however often it has changed, so large sweeps are rare, unless a node
+// needs its pushes to become safe.
+//
 // Invariant: a copy of a partition lacks only pushes that are not safe yet, which their senders can
 // resend. So a push is safe only when all followers have acknowledged a sweep that began after it
 // was applied, and not while there is a *stale* copy: an outdated one on a node that is not a
@@ -50,8 +53,8 @@ class Replicator {
   // change without note_change(). REQUIRES: the caller holds the lock of table_.store.
   void note_rewrite(uint32_t partition);
 
-  // Returns the number of a sweep that will cover all changes so far. With `urgent` that sweep does
-  // not wait for TableOptions::sync_interval to pass.
+  // Returns the number of a sweep that will cover all changes so far. With `urgent` that sweep
+  // begins at once.
   uint64_t request_sweep(bool urgent);
   struct Sweep {
     uint64_t number = 0;
@@ -61,7 +64,7 @@ class Replicator {
   const Sweep& safe_sweep() const { return safe_; }
   bool is_repaired() const { return started_ && repairs_.empty() && repairs_in_flight_ == 0; }
 
-  // Handles `backup`, `drop` and `backup_ack`. Returns false if the section is malformed.
+  // Handles the sections about backups. Returns false if one is malformed.
   bool handle(const ReceivedSection& section);
   // Sends the sweeps and repairs that are due.
   void poll();
@@ -90,6 +93,7 @@ class Replicator {
 
   std::vector<NodeId> wanted_followers(uint32_t partition) const;
   Watermarks watermarks() const;
+  Duration time_between_sweeps() const;
   bool may_begin_sweep();
   void continue_sweep();
   void send_repairs();
@@ -116,7 +120,11 @@ class Replicator {
   // The last number that request_sweep() has returned, and the last that it returned with `urgent`.
   uint64_t requested_sweep_ = 0;
   uint64_t urgent_sweep_ = 0;
-  Instant next_sweep_;  // the earliest start of a sweep without `urgent`
+  // When the last sweep that had changes began, and how much it has sent.
+  Instant swept_at_;
+  size_t swept_bytes_ = 0;
+  std::map<NodeId, uint64_t>
+      requested_pushes_;  // of `backup_request`s that `begun_` does not cover
 
   std::deque<uint32_t> repairs_;  // partitions that lack a follower or have a copy to drop
   size_t repairs_in_flight_ = 0;  // the number of unacknowledged batches of repairs
