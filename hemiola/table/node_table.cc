@@ -62,7 +62,7 @@ uint64_t load_partition(Partition& partition, uint32_t number, const TableSpec& 
   uint64_t loaded = 0;
   if (spec.sparse()) {
     source.each_in_partition(model_table, number, [&](Key key, std::span<const float> row) {
-      std::ranges::copy(row.first(spec.row_length), partition.row(partition.append(key)));
+      partition.append(key, row.data());
       ++loaded;
     });
     return loaded;

@@ -88,8 +88,12 @@ std::optional<uint32_t> apply_snapshot(NodeTable& table, Reader& reader,
     std::memcpy(partition->row(slot), at + sizeof slot, row_bytes);
   }
   for (uint32_t slot = head.first_new; slot < head.rows; ++slot, at += new_bytes) {
-    if (slot == partition->size()) partition->append(table.format.get_key(at));
-    std::memcpy(partition->row(slot), at + new_bytes - row_bytes, row_bytes);
+    const std::byte* const values = at + new_bytes - row_bytes;
+    if (slot == partition->size()) {
+      partition->append(table.format.get_key(at), values);
+    } else {
+      std::memcpy(partition->row(slot), values, row_bytes);
+    }
   }
   partition->state = {
       .version = head.version, .base_version = head.version, .watermarks = std::move(watermarks)};

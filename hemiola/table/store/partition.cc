@@ -134,7 +134,7 @@ uint32_t Partition::find(Key wanted, uint64_t hash) const {
   return kNoSlot;
 }
 
-uint32_t Partition::append(Key new_key) {
+uint32_t Partition::append(Key new_key, const void* values) {
   if (size_ + 1 == kSlotMask) {
     throw Error(fmt::format("table `{}` has reached the limit of {} rows in one partition",
                             shape_.spec.name, size_));
@@ -145,7 +145,11 @@ uint32_t Partition::append(Key new_key) {
     if (has_flags_) add_flags();
   }
   std::memcpy(row(slot) - shape_.key_floats, &new_key.value, sizeof new_key.value);
-  initialise_row(shape_.spec, new_key, {row(slot), shape_.spec.row_length});
+  if (values != nullptr) {
+    std::memcpy(row(slot), values, shape_.spec.row_length * sizeof(float));
+  } else {
+    initialise_row(shape_.spec, new_key, {row(slot), shape_.spec.row_length});
+  }
   if (!owned_) return slot;
   if (size_t{4} * size_ > 3 * index_.size()) {
     rebuild_index();

@@ -118,8 +118,8 @@ class Partition {
   // A slot that very probably has the key with this hash, found without touching the rows.
   uint32_t probable_slot(uint64_t hash) const;
   uint32_t find(Key key, uint64_t hash) const;
-  // Adds a row with its initial value. REQUIRES: there is none with this key.
-  uint32_t append(Key key);
+  // Adds a row with these floats, or else its initial value. REQUIRES: no row has this key.
+  uint32_t append(Key key, const void* values = nullptr);
   // Later rows move to lower slots to close the gaps. REQUIRES: `slots` are in ascending order,
   // this node is the owner, and no row has a flag set.
   void remove(std::span<const uint32_t> slots);
