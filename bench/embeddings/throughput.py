@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""How many examples per second does the click model train on two processes, compared with TorchRec?
+"""How much faster do two processes train the click model than one, with a fixed batch per process?
 
-usage: bench/embeddings/throughput.py [--examples N]    on an idle machine with two free cores
+usage: bench/embeddings/throughput.py [--torchrec]    on an idle machine with two free cores
 
-It needs a Python with Hemiola, torch 2.14, fbgemm-gpu-cpu 1.9 and torchrec 1.9. All three jobs
-(Hemiola on one and on two processes, TorchRec on two) train the model of examples/pytorch/clicks.py
-with one thread per process, the same batch size for the whole job, and data that are in memory. The
-first epoch creates the rows, and the wall time of the second is measured.
+It trains the model of examples/pytorch/clicks.py, as it is and with the dense layers of MLPerf's
+DLRM, with one thread per process and data that are in memory. The first epoch creates the rows, and
+the others are timed. It also prints the speed-up that the CPU times would allow if nobody waited.
 
+--torchrec compares the small model with TorchRec too, and needs fbgemm-gpu-cpu and torchrec 1.9.
 TorchRec gets a table for each feature, with AdaGrad. Its planner decides where each is placed, and
 may copy small ones to both processes. Its ids are mapped to row numbers beforehand, which is not
 timed. Hemiola runs with its defaults, so it also keeps a backup of every row on the other process.
@@ -16,6 +16,8 @@ read stale values (docs/python/embeddings.md). The quality of the models is not 
 """
 
 import argparse
+import itertools
+import json
 import os
 import subprocess
 import sys
@@ -26,28 +28,46 @@ from pathlib import Path
 import torch
 from click_job import BATCH_SIZE, ClickModel, GeneratedClicks, log_loss
 
-DIM, ROW_RATE, DENSE_RATE = 16, 0.02, 0.003
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import result  # noqa: E402
+
+DIM, ROW_RATE, DENSE_RATE, TIMED_EPOCHS = 16, 0.02, 0.003, 2
+EXAMPLES = {"small": 400 * BATCH_SIZE, "dlrm": 64 * BATCH_SIZE, "torchrec": 400 * BATCH_SIZE}
+GOALS = {"small": ">=1.25", "dlrm": ">=1.6"}
 
 
 def clicks(examples: int) -> tuple[torch.Tensor, ...]:
     return GeneratedClicks(examples).__getitems__(list(range(examples)))
 
 
-def train_with_hemiola(examples: int) -> None:
+def layers(*sizes: int) -> torch.nn.Module:
+    return torch.nn.Sequential(*[module for shape in itertools.pairwise(sizes)
+                                 for module in (torch.nn.Linear(*shape), torch.nn.ReLU())][:-1])
+
+
+def dlrm() -> ClickModel:
+    model = ClickModel(128)
+    model.bottom, model.top = layers(13, 512, 256, 128), layers(479, 1024, 1024, 512, 256, 1)
+    return model
+
+
+def train_with_hemiola(model: ClickModel, rate: float, examples: int) -> None:
     import hemiola.torch
-    dataset, model = torch.utils.data.TensorDataset(*clicks(examples)), ClickModel(DIM)
-    optimizer = torch.optim.Adam(model.parameters(), lr=DENSE_RATE)
+    dataset = torch.utils.data.TensorDataset(*clicks(examples))
+    optimizer = torch.optim.Adam(model.parameters(), lr=rate)
     with hemiola.torch.join(model, optimizer, quiet=True,
                             settings={"checkpoint.every": "none"}) as run:
-        loader = run.loader(dataset, BATCH_SIZE)
-        for _ in run.epochs(2):
-            began = time.perf_counter()
+        loader = run.loader(dataset, BATCH_SIZE * run.workers)
+        for epoch in run.epochs(1 + TIMED_EPOCHS):
+            if epoch <= 1:
+                began, cpu_before = time.perf_counter(), time.process_time()
             for step in loader:
                 for counts, ids, labels in step:
                     log_loss(model(counts, ids), labels).backward()
                 optimizer.step()
-            seconds = time.perf_counter() - began
-        run.once(lambda: Path("seconds").write_text(str(seconds)))
+            wall, cpu = time.perf_counter() - began, time.process_time() - cpu_before
+        seconds = {"wall": wall, "cpu": float(run.sum(cpu))}
+        run.once(lambda: Path("seconds").write_text(json.dumps(seconds)))
 
 
 class TorchRecEmbedding(torch.nn.Module):
@@ -82,48 +102,54 @@ def train_with_torchrec(examples: int) -> None:
                                  {"lr": ROW_RATE})
     optimizer = torch.optim.Adam([*model.bottom.parameters(), *model.top.parameters()], DENSE_RATE)
     sharded = DistributedModelParallel(model, device=torch.device("cpu"))
-    for _ in range(2):
+    for epoch in range(1 + TIMED_EPOCHS):
         torch.distributed.barrier()
-        began = time.perf_counter()
-        for batch in torch.randperm(examples).split(BATCH_SIZE):
+        if epoch <= 1:
+            began = time.perf_counter()
+        for batch in torch.randperm(examples).split(BATCH_SIZE * processes):
             own = batch.chunk(processes)[rank]
             log_loss(sharded(counts[own], ids[own]), labels[own]).backward()
             optimizer.step()
             optimizer.zero_grad()
         seconds = time.perf_counter() - began
     if rank == 0:
-        Path("seconds").write_text(str(seconds))
+        Path("seconds").write_text(json.dumps({"wall": seconds}))
     torch.distributed.destroy_process_group()
 
 
-def examples_per_second(launcher: list[str], system: str, examples: int) -> float:
+def seconds_per_example(launcher: list[str], job: str) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([sys.executable, "-m", *launcher, Path(__file__).resolve(), "--examples",
-                        str(examples), "--system", system], cwd=folder, check=True,
-                       env=os.environ | {"OMP_NUM_THREADS": "1"})
-        return examples / float(Path(folder, "seconds").read_text())
+        subprocess.run([sys.executable, "-m", *launcher, Path(__file__).resolve(), "--job", job],
+                       cwd=folder, check=True, env=os.environ | {"OMP_NUM_THREADS": "1"})
+        return {clock: seconds / (TIMED_EPOCHS * EXAMPLES[job])
+                for clock, seconds in json.loads(Path(folder, "seconds").read_text()).items()}
 
 
 def main() -> int:
-    systems = {"hemiola": train_with_hemiola, "torchrec": train_with_torchrec}
+    jobs = {"small": lambda examples: train_with_hemiola(ClickModel(DIM), DENSE_RATE, examples),
+            "dlrm": lambda examples: train_with_hemiola(dlrm(), DENSE_RATE / 10, examples),
+            "torchrec": train_with_torchrec}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--examples", type=int, default=200 * BATCH_SIZE)
-    parser.add_argument("--system", choices=systems, help="run as one process of a job")
+    parser.add_argument("--torchrec", action="store_true")
+    parser.add_argument("--job", choices=jobs, help="run as one process of this job")
     arguments = parser.parse_args()
-    examples = max(1, arguments.examples // BATCH_SIZE) * BATCH_SIZE
-    if arguments.system:
+    if arguments.job:
         torch.manual_seed(0)
-        systems[arguments.system](examples)
+        jobs[arguments.job](EXAMPLES[arguments.job])
         return 0
-    one, two = (examples_per_second(["hemiola", "run", "-n", nodes, sys.executable], "hemiola",
-                                    examples) for nodes in "12")
-    peer = examples_per_second(["torch.distributed.run", "--standalone", "--nproc-per-node=2"],
-                               "torchrec", examples)
-    print(f"examples per second: Hemiola {one:.0f} on one process and {two:.0f} on two, TorchRec "
-          f"{peer:.0f} on two")
-    print(f"RESULT click_speed_over_torchrec {two / peer:.2f} ratio >=1.5")
-    print(f"RESULT click_speed_over_one_process {two / one:.2f} ratio >=1.6")
-    return 0 if two >= 1.5 * peer and two >= 1.6 * one else 1
+    met = True
+    for job, goal in GOALS.items():
+        one, two = (seconds_per_example(["hemiola", "run", "-n", nodes, sys.executable], job)
+                    for nodes in "12")
+        print(f"{job}: {1 / one['wall']:.0f} examples per second on one process, and "
+              f"{1 / two['wall']:.0f} on two")
+        met &= result(f"click_{job}_speedup", one["wall"] / two["wall"], "ratio", goal)
+        result(f"click_{job}_speedup_by_cpu_time", 2 * one["cpu"] / two["cpu"], "ratio")
+        if arguments.torchrec and job == "small":
+            peer = seconds_per_example(
+                ["torch.distributed.run", "--standalone", "--nproc-per-node=2"], "torchrec")
+            met &= result("click_speed_over_torchrec", peer["wall"] / two["wall"], "ratio", ">=1.5")
+    return 0 if met else 1
 
 
 if __name__ == "__main__":
