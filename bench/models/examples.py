@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """Do the shipped examples learn the same on any number of nodes? Trains each with the settings of
 its job file on one node, on 4 processes, and on 16 simulated nodes, under the scheme that the
-program chooses. With --no-sim, it prints the table of docs/reference/steps.md. The example
-`wordnet` needs the files that `hemiola data wordnet` writes.
+program chooses. The example `wordnet` needs the files that `hemiola data wordnet` writes.
 
     bench/models/examples.py [--data ../shared/data] [--job NAME] [--no-sim]
 """

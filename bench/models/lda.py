@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the figures of docs/models/lda.md.
+"""Measures the speed and the quality of topic models.
 
 It needs zstd, and `peer` also needs `pip install tomotopy numpy`.
 

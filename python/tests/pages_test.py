@@ -10,7 +10,9 @@ import pyarrow as pa
 import pytest
 from conftest import ROOT, ratings
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs/python").glob("*.md"))]
+MODEL_PAGES = [page for page in sorted((ROOT / "docs/models").glob("*.md"))
+               if "```python" in page.read_text()]
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs/python").glob("*.md")), *MODEL_PAGES]
 TORCH_PAGES = [page for page in PAGES if re.search(  # torch_pages_test.py runs these
     r"(?m)^(import|from) hemiola\.(torch|accelerate|transformers|lightning)", page.read_text())]
 OTHER_PAGES = [page for page in PAGES

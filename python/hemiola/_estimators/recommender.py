@@ -199,7 +199,7 @@ class Recommender(Estimator):
         `exclude`. Each is a list of items for all users, or a dict with a list for some of them.
 
         In a model of ratings the score is the predicted rating, but the order also depends on how
-        likely the user is to choose the item (docs/models/ranking.md).
+        likely the user is to choose the item (docs/models/recommender.md).
         """
         if not is_collection(users):
             return self.recommend([users], n, candidates=candidates, exclude=exclude)[0]
@@ -251,7 +251,7 @@ class Recommender(Estimator):
         """The rating or score for each row of user and item.
 
         A table that has all the `columns` of fit() is read as it was there. Other pairs are (user,
-        item). A pair with an unknown id gets a default prediction (docs/python/recommender.md).
+        item). A pair with an unknown id gets a default prediction (docs/models/recommender.md).
         """
         if is_text_file(pairs):
             return self._scored(pairs, self._ids)[0]
