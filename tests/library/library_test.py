@@ -38,13 +38,13 @@ std::vector<float> gradients_of(const hemiola::Pulled& rows, hemiola::Examples b
   last_value = rows[0][0];
   return std::vector<float>(64 * block.size(), -1);
 }}
-void train_sparse(hemiola::Run& run) {{ {1} }}
+void train_sparse(hemiola::Run& run) {{ {2} }}
 int main(int argc, char** argv) {{
   for (int n = 0; n < 20000; ++n) {{
     user.push_back(n % n_users), item.push_back(n % n_items);
     stars.push_back(user[n] % 2 == item[n] % 2 ? 4.5 : 2.5);
   }}
-  {2} {3} {4}
+  {1} {3} {4}
   hemiola::run({{.workers = 1, .writes_files = false, .output = {{.quiet = true}}}}, train_sparse);
   return losses.size() != 10 || result.nodes_lost != 1 || last_value < 0.05;
 }}"""
