@@ -5,7 +5,7 @@
     python clicks.py --criteo train.tsv test.tsv --batch-size 64
 
 The model is that of Naumov et al., "Deep Learning Recommendation Model", 2019.
-docs/guides/click-model.md is the guide.
+docs/python/embeddings.md is the guide.
 """
 
 import argparse

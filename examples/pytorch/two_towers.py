@@ -4,7 +4,7 @@
     hemiola run -n 4 python two_towers.py     # on four nodes
 
 One tower turns a user's id and recent items into a vector, and the other is a table of items.
-docs/guides/two-towers.md is the guide.
+docs/python/embeddings.md is the guide.
 """
 
 import argparse

@@ -23,4 +23,4 @@ def test_the_scripts_for_getting_started_run_with_their_commands():
         Path(name).write_text(code)
     for commands in re.findall(r"(?s)```sh\n(.*?)```", page):
         pages_test.run_commands(commands)
-    assert len(list(Path("runs/clicks").glob("[0-9]*/model/manifest.json"))) == 2
+    assert Path("alone.safetensors").exists()
