@@ -52,5 +52,5 @@ def test_every_setting_has_a_row(site, program):
 
 
 def test_a_link_to_a_source_file_leads_to_its_page_or_becomes_text(site):
-    assert 'examples/pytorch.html#clickspy"' in (site / "guides/click-model.html").read_text()
+    assert 'examples/pytorch.html#clickspy"' in (site / "python/embeddings.html").read_text()
     assert "Apache License 2.0 (<code>LICENSE</code>)" in (site / "index.html").read_text()
