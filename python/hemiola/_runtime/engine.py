@@ -35,7 +35,7 @@ class JobEnded(SystemExit):
     """The job has ended for this process. If uncaught, the process exits without a traceback.
 
     Attributes:
-        code: the exit code, as in docs/reference/endings.md.
+        code: the exit code, as in docs/reference/events.md.
         reason: the cause, such as "interrupted", "left", "removed" or "job_over".
         message: the cause as a sentence.
     """
