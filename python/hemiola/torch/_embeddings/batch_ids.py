@@ -5,6 +5,9 @@ batch's ids. The forward pass verifies the prediction. But pulling a wrong id ca
 fail, so a tensor that was changed in place, as in `ids %= 1000`, is not recognised.
 """
 
+import bisect
+import functools
+import itertools
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -48,7 +51,8 @@ class BatchIds:
 
     def place_of(self, ids: torch.Tensor) -> IdPlace | None:
         """Returns where the ids are in this batch, or None if they are not a recognised view."""
-        for number, tensor in enumerate(self._tensors):
+        for number in self._tensors_at(ids.data_ptr()):
+            tensor = self._tensors[number]
             offset = (ids.data_ptr() - tensor.data_ptr()) // tensor.element_size()
             if not (0 <= offset < tensor.numel() and ids.dtype == tensor.dtype
                     and tensor.is_contiguous()):
@@ -79,3 +83,16 @@ class BatchIds:
             return None
         return tensor.as_strided((len(tensor), *columns.shape), columns.strides,
                                  tensor.storage_offset() + columns.offset)
+
+    def _tensors_at(self, address: int) -> list[int]:
+        """The indices of the tensors that may contain the address, in ascending order."""
+        numbers, starts, ends = self._by_address
+        return sorted(numbers[bisect.bisect(ends, address):bisect.bisect(starts, address)])
+
+    @functools.cached_property
+    def _by_address(self) -> tuple[list[int], list[int], list[int]]:
+        """The tensors' indices, their addresses, and the highest end address up to each."""
+        numbers = sorted(range(len(self._tensors)), key=lambda n: self._tensors[n].data_ptr())
+        starts = [self._tensors[n].data_ptr() for n in numbers]
+        ends = (start + self._tensors[n].nbytes for n, start in zip(numbers, starts))
+        return numbers, starts, list(itertools.accumulate(ends, max))
