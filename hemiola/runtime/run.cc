@@ -186,11 +186,11 @@ Loop<int> Run::epochs(int count) {
       });
 }
 
-Loop<Examples> Run::blocks(size_t count, size_t size, Purpose purpose, std::string data) {
-  return Loop<Examples>([&blocks = worker_.blocks, count, size, purpose, data = std::move(data),
+Loop<Examples> Run::blocks(size_t count, size_t size, BlockOptions options) {
+  return Loop<Examples>([&blocks = worker_.blocks, count, size, options = std::move(options),
                          begun = false]() mutable {
     return std::exchange(begun, true) ? blocks.next_examples(count, size)
-                                      : blocks.first_examples(count, size, purpose, data);
+                                      : blocks.first_examples(count, size, options);
   });
 }
 

@@ -8,6 +8,7 @@
 #include <functional>
 #include <ranges>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "hemiola/core/metric.h"
@@ -19,6 +20,13 @@ namespace hemiola {
 
 // What a loop over blocks is for.
 enum class Purpose : uint8_t { training, evaluation };
+
+struct BlockOptions {
+  Purpose purpose = Purpose::training;
+  // If false, the first block that is neither finished nor assigned is always assigned next.
+  bool shuffle = true;
+  std::string data = {};  // a short description, which the workers compare
+};
 
 namespace runtime {
 class BlockLoops;

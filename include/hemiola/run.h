@@ -140,10 +140,8 @@ class Run {
 
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
   // more blocks. The loop must not be left early. An evaluation of a replica is not
-  // interrupted by checkpoints, joins or stops. Workers compare `count`, `size` and `data`, a short
-  // description such as "shuffled".
-  Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training,
-                        std::string data = {});
+  // interrupted by checkpoints, joins or stops. All workers must pass the same arguments.
+  Loop<Examples> blocks(size_t count, size_t size, BlockOptions options = {});
   // Calls `body` for this worker's share of the blocks, with zero-copy access to the rows. A
   // membership change aborts `body` with an exception, which it must let propagate. Every block
   // that is not done (block.h) is then repeated, possibly by another worker.

@@ -112,12 +112,15 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
                               kSameValue);
       },
       nb::arg().none());
-  worker.def(
-      "blocks", [](Self self, size_t count, size_t size, bool evaluates, const std::string& data) {
-        const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
-        return self.open_loop([&](Run& run) { return run.blocks(count, size, purpose, data); },
-                              [](Examples block) { return block.front(); });
-      });
+  worker.def("blocks", [](Self self, size_t count, size_t size, bool evaluates, bool shuffle,
+                          const std::string& data) {
+    const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
+    return self.open_loop(
+        [&](Run& run) {
+          return run.blocks(count, size, {purpose, shuffle, data});
+        },
+        [](Examples block) { return block.front(); });
+  });
   worker.def("add", [](Self self, const std::vector<double>& terms, size_t first) {
     self.call_for_effect([&](Run& run) {
       for (size_t i = 0; i < terms.size(); ++i) run.add(terms[i], first + i);

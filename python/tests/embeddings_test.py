@@ -127,6 +127,13 @@ def test_modules_that_share_a_table_take_one_step_and_need_no_dense_optimizer(jo
     assert (rows_of(model[0]) - weight).abs().max() < 1e-5
 
 
+def test_without_shuffling_the_examples_come_in_the_order_of_the_data_or_the_sampler(join):
+    run = join(Embedding("t", 3))
+    for options in ({"shuffle": False}, {"sampler": range(99, -1, -1)}):
+        seen = [ids for step in run.loader(range(100), 4, **options) for ids in step]
+        assert torch.cat(seen).tolist() == list(options.get("sampler", range(100)))
+
+
 def test_the_position_of_ids_in_one_batch_locates_the_ids_in_another():
     def views(batch):
         return [batch["x"][1], batch["x"][1][:, 2], batch["x"][1][:, 1:3].unsqueeze(2),

@@ -138,7 +138,7 @@ class ScriptRun {
       for (float& value : cells_) value += kSwapOffset;
       witness_.run.is_swapped = true;
     }
-    for (const Examples block : run_.blocks(kEvaluationBlocks, 1, Purpose::evaluation)) {
+    for (const Examples block : run_.blocks(kEvaluationBlocks, 1, {Purpose::evaluation})) {
       check_model(cell, cell, swaps ? kSwapOffset : 0);
       run_.add(static_cast<double>(cell * block.size()));
       work(0.5);

@@ -109,17 +109,19 @@ void BlockLoops::close() {
   if (options.has_boundaries) boundaries_.pass_end_of_loop();
 }
 
-std::optional<Examples> BlockLoops::first_examples(size_t count, size_t size, Purpose purpose,
-                                                   const std::string& data) {
-  const std::string arguments = fmt::format("{} examples in blocks of {}{}", count, size,
-                                            data.empty() ? "" : " (" + data + ")");
+std::optional<Examples> BlockLoops::first_examples(size_t count, size_t size,
+                                                   const BlockOptions& given) {
+  const std::string arguments =
+      fmt::format("{} examples in blocks of {}{}{}", count, size, given.shuffle ? "" : " in order",
+                  given.data.empty() ? "" : " (" + given.data + ")");
   if (size == 0 || size > UINT32_MAX || count / size >= kMaxBlocks) {
     throw Error(
         fmt::format("blocks() of {}: a block must have 1 to {} examples, and a loop must have "
                     "fewer than {} blocks",
                     arguments, UINT32_MAX, kMaxBlocks));
   }
-  BlockPass::Options options{.name = "blocks()", .purpose = purpose, .holds_blocks = true};
+  BlockPass::Options options{.name = "blocks()", .purpose = given.purpose, .holds_blocks = true};
+  options.plan.in_order = !given.shuffle;
   for (size_t first = 0; first < count; first += size) {
     options.plan.blocks.push_back({static_cast<uint32_t>(std::min(size, count - first))});
   }

@@ -29,8 +29,7 @@ class BlockLoops {
         boundaries_(boundaries),
         pass_(pass) {}
 
-  std::optional<Examples> first_examples(size_t count, size_t size, Purpose purpose,
-                                         const std::string& data);
+  std::optional<Examples> first_examples(size_t count, size_t size, const BlockOptions& given);
   std::optional<Examples> next_examples(size_t count, size_t size);
   void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   std::vector<Metric> evaluate(const Evaluation& evaluation);

@@ -16,6 +16,62 @@ TEST(BlockLoops, A_replica_that_differs_from_the_others_is_found) {
   EXPECT_EQ(first_unequal_worker(std::vector<double>{6, 7, 7}), WorkerId{1});
 }
 
+// Notes the blocks in the order in which any worker begins them.
+struct BlockOrder {
+  static constexpr size_t kBlocks = 150, kSize = 10;
+
+  void operator()(Run& run) {
+    const Table table = run.table("t", {.rows = 8});
+    for ([[maybe_unused]] const int epoch : run.epochs(1)) {
+      for (const Examples block : run.blocks(kBlocks * kSize, kSize, {.shuffle = shuffle})) {
+        begun.push_back(block.front() / kSize);
+        if (begun.size() == kBlocks / 2) halfway.request_stop();
+        table.push({block.front() % 8}, {1});
+      }
+    }
+  }
+
+  // The most blocks that any block has overtaken.
+  size_t most_overtaken() const {
+    std::vector<bool> has_begun(kBlocks);
+    ptrdiff_t most = 0;
+    for (const size_t block : begun) {
+      most = std::max(most, std::count(has_begun.begin(), has_begun.begin() + block, false));
+      has_begun[block] = true;
+    }
+    EXPECT_EQ(has_begun, std::vector<bool>(kBlocks, true));
+    return static_cast<size_t>(most);
+  }
+
+  bool shuffle = false;
+  std::vector<size_t> begun = {};
+  std::stop_source halfway = {};
+};
+
+TEST(BlockLoops, Without_shuffle_a_block_overtakes_only_those_that_other_workers_were_given) {
+  for_each_kill({"ssp(2)", "async", "bsp strict"}, seeds_each() / 3, 0.5, [](const Config& config) {
+    const auto limit = static_cast<size_t>(2 * config.nodes * config.workers);
+    for (const bool shuffle : {false, true}) {
+      BlockOrder order{shuffle};
+      simulate(config, std::ref(order));
+      EXPECT_EQ(order.most_overtaken() > limit, shuffle) << order.most_overtaken();
+    }
+  });
+}
+
+TEST(BlockLoops, Without_shuffle_a_resumed_loop_continues_with_the_next_block) {
+  const test::TempFolder folder;
+  BlockOrder order;
+  Config config = in_folder(folder, {.nodes = 3, .workers = 1});
+  config.simulation.ns_per_example = 1e7;
+  config.stop = order.halfway.get_token();
+  expect_error(ErrorCode::interrupted, [&] { simulate(config, std::ref(order)); });
+  const size_t done = std::exchange(order.begun, {}).size();
+  ASSERT_LT(done, BlockOrder::kBlocks);
+  simulate(resuming(in_folder(folder, {.nodes = 1, .workers = 1})), std::ref(order));
+  EXPECT_TRUE(std::ranges::equal(order.begun, Examples(done, BlockOrder::kBlocks)));
+}
+
 // Block (i, j) adds 1 to the rows of partition i of the users and partition j of the items. The
 // second float of each row is its key, which shows whether a pointer leads to the right row.
 struct GridCounting {

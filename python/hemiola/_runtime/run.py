@@ -227,17 +227,19 @@ class Run:
     def _epochs(self, count: int | None) -> Generator[int, None, None]:
         return self._engine.loop("epochs", count)
 
-    def blocks(self, count: int, size: int, *,
+    def blocks(self, count: int, size: int, *, shuffle: bool = True,
                evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
 
         Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
         all blocks are done, and must not be left earlier. With `evaluates`, or inside mean(), it is
         an evaluation. The workers compare `count`, `size` and `data`, a short description.
+        Without `shuffle`, the first block that is neither finished nor assigned is assigned next.
         """
         count = whole_number(count, "the number of examples")
         size = whole_number(size, "the block size", 1)
-        starts = self._engine.loop("blocks", count, size, evaluates or self._is_in_mean, data)
+        starts = self._engine.loop("blocks", count, size, evaluates or self._is_in_mean,
+                                   bool(shuffle), data)
         with contextlib.closing(starts):
             for start in starts:
                 self._block = slice(start, min(start + size, count))

@@ -89,10 +89,10 @@ class Run(_run.Run, abc.ABC):
     def _epochs(self, count: int | None) -> Generator[int, None, None]:
         return self._random_state.seed_iterations(super()._epochs(count), int)
 
-    def blocks(self, count: int, size: int, *,
+    def blocks(self, count: int, size: int, *, shuffle: bool = True,
                evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
         """As hemiola.Run.blocks(). A block has the same random state on whichever node gets it."""
-        blocks = super().blocks(count, size, evaluates=evaluates, data=data)
+        blocks = super().blocks(count, size, shuffle=shuffle, evaluates=evaluates, data=data)
         return self._random_state.seed_iterations(blocks, lambda block: block.start)
 
     def once(self, function: Callable[[], object]) -> None:

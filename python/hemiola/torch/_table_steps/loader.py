@@ -114,7 +114,7 @@ class TableLoader(Loader):
                           progress.passes_before)
         data.require_batch_count(len(self))
         blocks = run.blocks(examples, per_block * self.batch_size, data=self._describe_batches(),
-                            evaluates=not torch.is_grad_enabled())
+                            shuffle=self.shuffle, evaluates=not torch.is_grad_enabled())
         with closing(data), closing(blocks), _naming_divergence(run):
             for block in blocks:
                 first = block.start // self.batch_size
