@@ -4,6 +4,7 @@
 #include <charconv>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <system_error>
@@ -75,7 +76,8 @@ std::string word2vec_word(std::string label) {
   return label.empty() ? "_" : label;
 }
 
-std::string_view bytes_of(std::span<const float> row) {
+template <class T>
+std::string_view bytes_of(std::span<T> row) {
   return {reinterpret_cast<const char*>(row.data()), row.size_bytes()};
 }
 
@@ -91,7 +93,10 @@ bool resembles_export(const std::string& path) {
   head.resize(static_cast<size_t>(file.read(head.data(), kBytes).gcount()));
   const fs::path extension = fs::path(path).extension();
   if (extension == ".npy") return head.starts_with("\x93NUMPY");
-  if (extension == ".csv") return head.starts_with("name,v0") || head.starts_with("row,v0");
+  if (extension == ".csv") {
+    return head.starts_with("name,v0") || head.starts_with("row,v0") || head.starts_with("id,v0") ||
+           head == "id\n";
+  }
   if (extension == ".safetensors") {
     try {
       const SafetensorsFile tensors(path);
@@ -110,11 +115,18 @@ bool resembles_export(const std::string& path) {
 }
 
 struct TableContents {
-  Matrix values;
-  RowLabels labels;
+  const ModelReader& model;
+  const StoredTable& table;
+  const RowLabels labels{model, table};
 
-  TableContents(const ModelReader& model, const StoredTable& table)
-      : values(exported_values(model, table)), labels(model, table) {}
+  void each_row(const ModelReader::RowVisitor& visit) const {
+    each_exported_row(model, table, visit);
+  }
+  // Ids are signed, as in Python.
+  std::string label(uint64_t id) const {
+    return table.sparse() ? std::to_string(static_cast<int64_t>(id))
+                          : labels.label(static_cast<uint32_t>(id));
+  }
 };
 
 class Exporter {
@@ -125,10 +137,10 @@ class Exporter {
   void run() {
     const std::string& format = options_.format;
     const auto tables = chosen_tables();
-    for (const StoredTable* table : tables) require_dense(*table);
     const bool single_file = tables.size() == 1 || format == "safetensors";
     if (format == "npy" || format == "safetensors") {
       for (const StoredTable* table : tables) {
+        check_name_of_ids(*table, tables);
         const std::string stem = format == "npy" ? table->name : file_stem(tables);
         check_names_file(*table, output_path(single_file, stem));
       }
@@ -140,7 +152,7 @@ class Exporter {
     if (format == "safetensors")
       return write_safetensors(tables, path_to_write(single_file, file_stem(tables)));
     for (const StoredTable* table : tables) {
-      const TableContents contents(model_, *table);
+      const TableContents contents{model_, *table};
       const std::string path = path_to_write(single_file, table->name);
       uint32_t changed_names = 0;
       if (format == "npy") {
@@ -164,14 +176,6 @@ class Exporter {
  private:
   bool is_word2vec() const { return options_.format.starts_with("word2vec"); }
 
-  void require_dense(const StoredTable& table) const {
-    if (!table.sparse()) return;
-    throw Error("table `" + table.name +
-                "` is sparse, and export writes only dense tables (choose one with --table); its "
-                "ids and rows are the tensors `keys` and `values` of its safetensors files in " +
-                model_.folder());
-  }
-
   std::vector<const StoredTable*> chosen_tables() const {
     if (!options_.table.empty()) return {&model_.table(options_.table)};
     std::vector<const StoredTable*> all;
@@ -180,6 +184,14 @@ class Exporter {
     }
     if (is_word2vec()) all.resize(1);
     return all;
+  }
+
+  static void check_name_of_ids(const StoredTable& table,
+                                const std::vector<const StoredTable*>& tables) {
+    if (!table.sparse() || std::ranges::count(tables, table.name + ".ids", &StoredTable::name) == 0)
+      return;
+    throw Error("the ids of table `" + table.name + "` would have the name of table `" +
+                table.name + ".ids`; export one at a time with --table");
   }
 
   static std::string file_stem(const std::vector<const StoredTable*>& tables) {
@@ -251,15 +263,32 @@ class Exporter {
   }
 
   void report(const std::string& path, const StoredTable& table) const {
-    out_ << path << ": " << table.rows << " x " << table.columns << " floats, " << size_of(path)
-         << "\n";
+    out_ << path << ": " << table.rows_in_shards() << " x " << table.columns << " floats, "
+         << size_of(path) << "\n";
   }
   static std::string size_of(const std::string& path) { return human_bytes(fs::file_size(path)); }
 
-  static void write_npy(const TableContents& contents, const std::string& path) {
-    NpyWriter file(path, contents.values.rows, contents.values.columns);
-    for (uint32_t r = 0; r < contents.values.rows; ++r) file.write(contents.values.row(r));
+  void write_npy(const TableContents& contents, const std::string& path) const {
+    const uint64_t rows = contents.table.rows_in_shards();
+    const std::string ids_path = fs::path(path).replace_extension(".ids.npy");
+    std::optional<BufferedTextFile> ids;
+    if (contents.table.sparse()) {
+      if (fs::is_regular_file(ids_path) && !resembles_export(ids_path))
+        refuse_to_overwrite(ids_path, "export to another folder with --out");
+      ids.emplace(ids_path) << npy_header_of_ids(rows);
+    }
+    NpyWriter file(path, rows, contents.table.columns);
+    contents.each_row([&](uint64_t id, std::span<const float> row) {
+      file.write(row);
+      if (ids) *ids << bytes_of(std::span(&id, 1));
+    });
+    // If the export ends between the two commits, older ids must not seem to name the new rows.
+    std::error_code ignored;
+    if (ids) fs::remove(ids_path, ignored);
     file.commit();
+    if (!ids) return;
+    ids->commit();
+    out_ << ids_path << ": " << rows << " ids, " << size_of(ids_path) << "\n";
   }
 
   void write_names(const RowLabels& labels, const std::string& path) const {
@@ -292,14 +321,15 @@ class Exporter {
 
   static void write_csv(const TableContents& contents, const std::string& path) {
     BufferedTextFile file(path);
-    file << (contents.labels.has_names() ? "name" : "row");
-    for (uint32_t c = 0; c < contents.values.columns; ++c) file << ",v" << std::to_string(c);
+    file << (contents.table.sparse() ? "id" : contents.labels.has_names() ? "name" : "row");
+    // The header waits for the first row, because only a row verifies the number of columns.
+    size_t named_columns = 0;
+    contents.each_row([&](uint64_t id, std::span<const float> row) {
+      while (named_columns < row.size()) file << ",v" << std::to_string(named_columns++);
+      file << "\n" << csv_field(contents.label(id));
+      for (const float v : row) file << "," << v;
+    });
     file << "\n";
-    for (uint32_t r = 0; r < contents.values.rows; ++r) {
-      file << csv_field(contents.labels.label(r));
-      for (const float v : contents.values.row(r)) file << "," << v;
-      file << "\n";
-    }
     file.commit();
   }
 
@@ -309,39 +339,46 @@ class Exporter {
     const bool binary = options_.format == "word2vec-binary";
     uint32_t changed = 0;
     BufferedTextFile file(path);
-    file << std::to_string(contents.values.rows) << " " << std::to_string(contents.values.columns)
-         << "\n";
-    for (uint32_t r = 0; r < contents.values.rows; ++r) {
-      const std::string label = contents.labels.label(r), word = word2vec_word(label);
+    file << std::to_string(contents.table.rows_in_shards()) << " "
+         << std::to_string(contents.table.columns) << "\n";
+    contents.each_row([&](uint64_t id, std::span<const float> row) {
+      const std::string label = contents.label(id), word = word2vec_word(label);
       changed += word != label;
       file << word;
       if (binary) {
-        file << " " << bytes_of(contents.values.row(r));
+        file << " " << bytes_of(row);
       } else {
-        for (const float v : contents.values.row(r)) file << " " << v;
+        for (const float v : row) file << " " << v;
       }
       file << "\n";
-    }
+    });
     file.commit();
     return changed;
   }
 
-  // Writes each table as a tensor of the same name, with its rows in order and no optimiser state.
+  // Writes each table as a tensor of the same name, and the ids of a sparse one as NAME.ids. The
+  // ids come first, which keeps them aligned.
   void write_safetensors(const std::vector<const StoredTable*>& tables, const std::string& path) {
     std::vector<TensorInfo> tensors;
     for (const StoredTable* t : tables) {
-      tensors.push_back({t->name, DType::f32, {t->rows, t->columns}});
+      if (t->sparse()) tensors.push_back({t->name + ".ids", DType::i64, {t->rows_in_shards()}});
+    }
+    for (const StoredTable* t : tables) {
+      tensors.push_back({t->name, DType::f32, {t->rows_in_shards(), t->columns}});
     }
     SafetensorsWriter file(path, tensors,
                            {{"job", model_.manifest().job}, {"model", model_.manifest().model}});
     for (const StoredTable* t : tables) {
-      const Matrix values = exported_values(model_, *t);
-      for (uint32_t r = 0; r < values.rows; ++r) file.write(std::span<const float>(values.row(r)));
+      if (!t->sparse()) continue;
+      model_.each_row(*t, [&](uint64_t id, auto) { file.write(std::as_bytes(std::span(&id, 1))); });
+    }
+    for (const StoredTable* t : tables) {
+      each_exported_row(model_, *t, [&](uint64_t, std::span<const float> row) { file.write(row); });
     }
     file.commit();
     out_ << path << ":";
     for (const StoredTable* t : tables) {
-      out_ << " " << t->name << " " << t->rows << " x " << t->columns << ",";
+      out_ << " " << t->name << " " << t->rows_in_shards() << " x " << t->columns << ",";
     }
     out_ << " " << size_of(path) << "\n";
     for (const StoredTable* t : tables) {

@@ -15,8 +15,8 @@ struct ExportOptions {
   std::string out;
 };
 
-// It may also write the names of the rows (*.names.txt) and the standardisation of a neural
-// network's inputs (inputs.csv). Throws Error, for example for a sparse table.
+// It may also write the names or ids of the rows (*.names.txt, *.ids.npy) and the standardisation
+// of a neural network's inputs (inputs.csv). Throws Error.
 void export_model(const ExportOptions& options, std::ostream& out);
 
 }  // namespace hemiola

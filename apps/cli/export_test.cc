@@ -49,6 +49,39 @@ TEST_F(Export, Npy_writes_a_file_per_table_and_a_file_of_row_names) {
   EXPECT_EQ(folder.read("run/export/output.npy"), npy_header(2, 1) + bytes_of({7, 8}));
 }
 
+TEST_F(Export, A_sparse_table_has_its_signed_ids_beside_its_rows_in_every_format) {
+  const TestTable items = example_sparse_table(50);
+  save_model(folder.path("run/model"), example_manifest(), {items}, 3);
+  for (const char* format : {"npy", "csv", "word2vec", "safetensors"}) {
+    exported(format, "", "out/");
+    exported(format, "", "out/");  // replaces its own files
+  }
+  const std::string ids = folder.read("out/items.ids.npy").substr(npy_header_of_ids(50).size());
+  ASSERT_EQ(ids.size(), 50 * sizeof(int64_t));
+  std::string rows, csv = "id,v0,v1\n", words = "50 2\n";
+  for (size_t at = 0; at < ids.size(); at += sizeof(int64_t)) {
+    int64_t id = 0;
+    std::memcpy(&id, &ids[at], sizeof id);
+    const auto k = std::ranges::find(items.ids, static_cast<uint64_t>(id)) - items.ids.begin();
+    rows += bytes_of(items.rows.at(k));
+    csv += std::to_string(id) + "," + std::to_string(k) + ",0.5\n";
+    words += std::to_string(id) + " " + std::to_string(k) + " 0.5\n";
+  }
+  EXPECT_EQ(folder.read("out/items.npy"), npy_header(50, 2) + rows);
+  EXPECT_EQ(folder.read("out/items.csv"), csv);
+  EXPECT_EQ(folder.read("out/items.txt"), words);
+  EXPECT_TRUE(folder.read("out/items.safetensors").ends_with(ids + rows));
+}
+
+TEST_F(Export, A_damaged_sparse_table_leaves_no_file) {
+  save_model(folder.path("run/model"), example_manifest(), {example_sparse_table(50)}, 3);
+  const ModelReader model(folder.path("run"));
+  std::filesystem::resize_file(model.folder() + "/" + model.table("items").shards[2].file.name, 99);
+  for (const char* format : {"npy", "csv", "word2vec", "safetensors"})
+    EXPECT_THROW(exported(format), Error);
+  EXPECT_TRUE(std::filesystem::is_empty(folder.path("run/export")));
+}
+
 TEST_F(Export, Csv_quotes_names_where_needed_and_writes_floats_exactly) {
   exported("csv");
   EXPECT_EQ(folder.read("run/export/input.csv"),

@@ -26,4 +26,12 @@ inline Matrix exported_values(const ModelReader& model, const StoredTable& table
   return values;
 }
 
+// The same row by row, for any table. Only a linear model's must fit into memory.
+inline void each_exported_row(const ModelReader& model, const StoredTable& table,
+                              const ModelReader::RowVisitor& visit) {
+  if (model.manifest().model != "linear") return model.each_row(table, visit);
+  const Matrix values = exported_values(model, table);
+  for (uint32_t r = 0; r < values.rows; ++r) visit(r, values.row(r));
+}
+
 }  // namespace hemiola

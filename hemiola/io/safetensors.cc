@@ -32,10 +32,10 @@ struct NamedType {
   std::string_view name;
   uint64_t bytes;
 };
-// The format's types. Those that can be read come first, in order of DType.
-constexpr NamedType kTypes[] = {{"F32", 4}, {"U32", 4},     {"U64", 8}, {"BOOL", 1},    {"U8", 1},
-                                {"I8", 1},  {"F8_E5M2", 1}, {"F16", 2}, {"F8_E4M3", 1}, {"BF16", 2},
-                                {"I16", 2}, {"U16", 2},     {"I32", 4}, {"F64", 8},     {"I64", 8}};
+// The format's types. Those of DType come first, in its order.
+constexpr NamedType kTypes[] = {{"F32", 4},  {"U32", 4}, {"U64", 8},     {"I64", 8}, {"BOOL", 1},
+                                {"U8", 1},   {"I8", 1},  {"F8_E5M2", 1}, {"F16", 2}, {"F8_E4M3", 1},
+                                {"BF16", 2}, {"I16", 2}, {"U16", 2},     {"I32", 4}, {"F64", 8}};
 
 std::string header_text(const std::vector<TensorInfo>& tensors, const TextPairs& metadata) {
   Json::Object header;

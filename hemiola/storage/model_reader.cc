@@ -83,7 +83,11 @@ void ModelReader::each_row(const StoredTable& table, const RowVisitor& visit) co
   // Without rows, the file sizes do not limit the number of columns, which could be forged.
   if (table.rows_in_shards() == 0) return;
   std::vector<float> row(table.columns);
-  rows.each(row, [&](Key key) { visit(key.value, row); });
+  if (table.sparse()) return rows.each(row, [&](Key key) { visit(key.value, row); });
+  for (uint32_t key = 0; key < table.rows; ++key) {
+    rows.copy(key, row);
+    visit(key, row);
+  }
 }
 
 std::string ModelReader::known() const {

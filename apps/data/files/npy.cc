@@ -13,11 +13,9 @@ namespace {
 static_assert(std::endian::native == std::endian::little, "floats are written as they stand");
 constexpr size_t kNpyBufferBytes = 1 << 20;
 
-}  // namespace
-
-std::string npy_header(uint64_t rows, uint64_t columns) {
+std::string npy_header_for(std::string_view type, std::string_view shape) {
   std::string text =
-      fmt::format("{{'descr': '<f4', 'fortran_order': False, 'shape': ({}, {}), }}", rows, columns);
+      fmt::format("{{'descr': '{}', 'fortran_order': False, 'shape': ({}), }}", type, shape);
   constexpr size_t kPreambleBytes = 10;  // magic, version, length
   while ((kPreambleBytes + text.size() + 1) % 64 != 0) text += ' ';
   text += '\n';
@@ -25,6 +23,16 @@ std::string npy_header(uint64_t rows, uint64_t columns) {
   header += static_cast<char>(text.size() & 0xFF);
   header += static_cast<char>(text.size() >> 8);
   return header + text;
+}
+
+}  // namespace
+
+std::string npy_header(uint64_t rows, uint64_t columns) {
+  return npy_header_for("<f4", fmt::format("{}, {}", rows, columns));
+}
+
+std::string npy_header_of_ids(uint64_t count) {
+  return npy_header_for("<i8", fmt::format("{},", count));
 }
 
 NpyWriter::NpyWriter(std::string path, uint64_t rows, uint64_t columns)

@@ -31,5 +31,7 @@ class NpyWriter {
 
 // The bytes that precede the data: the magic string, the header and the padding.
 std::string npy_header(uint64_t rows, uint64_t columns);
+// The same for a vector of int64.
+std::string npy_header_of_ids(uint64_t count);
 
 }  // namespace hemiola

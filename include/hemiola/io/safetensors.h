@@ -18,7 +18,7 @@
 
 namespace hemiola {
 
-enum class DType : uint8_t { f32, u32, u64 };
+enum class DType : uint8_t { f32, u32, u64, i64 };
 
 struct TensorInfo {
   std::string name;

@@ -44,8 +44,9 @@ class ModelReader {
   // Returns the rows in the order of their numbers, without the optimiser's state. Throws Error for
   // a sparse table.
   Matrix values(const StoredTable& table) const;
-  // Visits each stored row once, in no particular order and in bounded memory. `values` does not
-  // include the optimiser's state, and is valid only during the call.
+  // Visits each stored row once, in bounded memory and always in the same order, which is that of
+  // the numbers in a dense table. `values` does not include the optimiser's state, and is valid
+  // only during the call.
   using RowVisitor = std::function<void(uint64_t id, std::span<const float> values)>;
   void each_row(const StoredTable& table, const RowVisitor& visit) const;
   // Maps the names of the rows to their numbers. The result is empty if the rows have no names.
