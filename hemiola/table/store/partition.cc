@@ -29,9 +29,9 @@ PartitionShape::PartitionShape(const TableSpec& table)
       layout(layout_for(table, stride)) {}
 
 Partition::Partition(PartitionShape& shape, uint32_t number)
-    : shape_(shape),
-      number_(number),
+    : number_(number),
       size_(shape.spec.sparse() ? 0 : shape.partitioning.rows_in(number)),
+      shape_(shape),
       stride_(shape.stride) {}
 
 Partition::Partition(PartitionShape& shape, uint32_t number, float* table)

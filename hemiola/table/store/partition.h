@@ -106,6 +106,11 @@ class Partition {
   // The following are for sparse partitions. `hash` is hash_of(key), and kNoSlot means that there
   // is no such row. Only the owner may look up keys, because only it has the index.
   static constexpr uint32_t kNoSlot = UINT32_MAX;
+  // Prefetches the members that a look-up reads.
+  [[gnu::always_inline]] void prefetch_members() const {
+    __builtin_prefetch(&number_);
+    __builtin_prefetch(&flags_);
+  }
   [[gnu::always_inline]] void prefetch_index(uint64_t hash) const {
     __builtin_prefetch(index_.data() + home_of(hash));
   }
@@ -143,9 +148,9 @@ class Partition {
   void free_index();
   void add_flags();  // allocates the rows' flags for one more chunk
 
-  PartitionShape& shape_;
   const uint32_t number_;
   uint32_t size_;
+  PartitionShape& shape_;
   size_t stride_;
   std::vector<float*> chunks_;  // the address of each chunk's first row
   std::span<uint32_t> index_;

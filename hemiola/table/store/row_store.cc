@@ -41,13 +41,15 @@ void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out,
   }
 }
 
-// A look-up misses the processor's cache three times: in the index, in the list of chunks, and in
-// the row. It therefore has four stages, each of which prefetches for the next. In every turn of
-// the loop each stage works on another key, so that the misses of many keys overlap.
+// A look-up misses the processor's cache four times: in the partition (if there are many tables),
+// the index, the list of chunks, and the row. It therefore has five stages, each of which
+// prefetches for the next. In every turn of the loop each stage works on another key, so that the
+// misses of many keys overlap.
 void RowStore::find_sparse(std::span<const Key> keys, std::span<OwnedRow> out,
                            const RowTargets* copies) const {
   // How many keys each stage is behind the first.
-  constexpr size_t kSlotLag = kPrefetchDistance, kRowLag = kSlotLag + kPrefetchDistance / 2,
+  constexpr size_t kIndexLag = kPrefetchDistance / 2, kSlotLag = kIndexLag + kPrefetchDistance,
+                   kRowLag = kSlotLag + kPrefetchDistance / 2,
                    kLastLag = kRowLag + kPrefetchDistance;
   constexpr size_t kInFlight = std::bit_ceil(kLastLag + 1);
   uint64_t hashes[kInFlight];
@@ -59,8 +61,10 @@ void RowStore::find_sparse(std::span<const Key> keys, std::span<OwnedRow> out,
     if (turn < keys.size()) {
       const uint64_t hash = hashes[turn % kInFlight] = hash_of(keys[turn]);
       out[turn] = {.partition = partition_of_hash(hash), .slot = Partition::kNoSlot};
-      if (const Partition* rows = owned(out[turn].partition)) rows->prefetch_index(hash);
+      if (const Partition* rows = owned(out[turn].partition)) rows->prefetch_members();
     }
+    if (const size_t i = turn - kIndexLag; i < keys.size() && owned(out[i].partition))
+      owned(out[i].partition)->prefetch_index(hashes[i % kInFlight]);
     if (const size_t i = turn - kSlotLag; i < keys.size() && owned(out[i].partition)) {
       const Partition& rows = *owned(out[i].partition);
       out[i].slot = rows.probable_slot(hashes[i % kInFlight]);
