@@ -21,7 +21,7 @@ struct SnapshotHead {
 
 }  // namespace
 
-uint32_t write_snapshot(const NodeTable& table, uint32_t number, std::optional<uint32_t> first_new,
+uint32_t write_snapshot(NodeTable& table, uint32_t number, std::optional<uint32_t> first_new,
                         std::span<const uint32_t> changed, Writer& writer) {
   const auto guard = table.store->lock_shared();
   const Partition& partition = *table.store->partition(number);
@@ -34,9 +34,14 @@ uint32_t write_snapshot(const NodeTable& table, uint32_t number, std::optional<u
   const size_t key_bytes = table.options.spec.sparse() ? sizeof(Key) : 0;
   std::byte* at = writer.skip(changed_rows * (sizeof(uint32_t) + form.bytes()) +
                               (partition.size() - known_rows) * (key_bytes + form.bytes()));
+  // These are the locks of NodeTable::apply(), so no row is copied in the middle of an update.
+  std::unique_lock lock(table.locks[table.lock_of(number)], std::defer_lock);
+  if (!table.format.adds()) lock.lock();
+  Latches no_latches(false);
+  Latches& latches = table.format.adds() ? *table.latches : no_latches;
   RowPacker packer;
   const auto put_row = [&](uint32_t slot) {
-    const LatchGuard latch(*table.latches, partition.row(slot));
+    const LatchGuard latch(latches, partition.row(slot));
     packer.put(form, partition.row(slot), at);
     at += form.bytes();
   };

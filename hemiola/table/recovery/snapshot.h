@@ -15,7 +15,7 @@ namespace hemiola::table {
 // Writes the slots from `first_new` on and the earlier ones in `changed`, or all rows if
 // `first_new` is nullopt. Returns the partition's number of rows. Throws NonFiniteValue for a NaN
 // or an infinity.
-uint32_t write_snapshot(const NodeTable& table, uint32_t number, std::optional<uint32_t> first_new,
+uint32_t write_snapshot(NodeTable& table, uint32_t number, std::optional<uint32_t> first_new,
                         std::span<const uint32_t> changed, Writer& writer);
 
 // Returns the partition's number, or nullopt if the snapshot is malformed.
