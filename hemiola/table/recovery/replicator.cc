@@ -196,34 +196,39 @@ void Replicator::send_snapshot(uint32_t number, std::span<const NodeId> new_foll
     const auto guard = table_.store->lock_shared();
     partition.forget_changes();
   }
-  // All followers must get the same values, even if workers change rows meanwhile.
   const bool is_whole = std::exchange(others.is_rewritten, false) || !new_followers.empty();
   const bool is_skipped = table_.options.sabotage == Sabotage::backup_skipped && !is_whole;
-  Writer writer(64 + sent.changed.size() * (table_.format.float_form().bytes() + sizeof(Key)));
-  others.known_rows =
-      write_snapshot(table_, number, is_whole ? std::nullopt : std::optional(others.known_rows),
-                     is_skipped ? std::span<const uint32_t>() : sent.changed, writer);
   for (const NodeId node : new_followers) {
     others.followers.push_back(node);
     batch.stale_copies += std::erase(others.stale, node);
   }
-  const Bytes snapshot = std::move(writer).take();
-  for (const NodeId node : others.followers) append_to_section(node, snapshot, batch);
+  if (others.followers.empty()) return;
+  const size_t record_bytes = table_.format.float_form().bytes() + sizeof(Key);
+  Writer& first = section_for(others.followers[0], 64 + sent.changed.size() * record_bytes, batch);
+  const size_t before = first.size();
+  others.known_rows =
+      write_snapshot(table_, number, is_whole ? std::nullopt : std::optional(others.known_rows),
+                     is_skipped ? std::span<const uint32_t>() : sent.changed, first);
+  // All followers must get the same values, even if workers change rows meanwhile.
+  const size_t bytes = first.size() - before;
+  const std::byte* const snapshot = first.skip(0) - bytes;
+  for (const NodeId node : std::span(others.followers).subspan(1))
+    std::memcpy(section_for(node, bytes, batch).skip(bytes), snapshot, bytes);
+  batch.bytes += bytes * others.followers.size();
+  bytes_in_flight_ += bytes * others.followers.size();
 }
 
-void Replicator::append_to_section(NodeId to, const Bytes& snapshot, Batch& batch) {
+Writer& Replicator::section_for(NodeId to, size_t snapshot_bytes, Batch& batch) {
   Writer*& section = open_sections_[to];
   if (section == nullptr) {
     // The partitions of a sweep have similar numbers of changes.
-    const size_t expected = snapshot.size() + std::min(snapshot.size() * left_in_sweep_,
-                                                       kSectionBytes + kSectionBytes / 8);
+    const size_t expected = snapshot_bytes + std::min(snapshot_bytes * left_in_sweep_,
+                                                      kSectionBytes + kSectionBytes / 8);
     section = &context_.frames.open(to, Section::backup, table_.id, expected);
     write_watermarks(watermarks(), section->put(batch.number));
     ++batch.missing_acks;
   }
-  std::memcpy(section->skip(snapshot.size()), snapshot.data(), snapshot.size());
-  batch.bytes += snapshot.size();
-  bytes_in_flight_ += snapshot.size();
+  return *section;
 }
 
 Watermarks Replicator::watermarks() const {

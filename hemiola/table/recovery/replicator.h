@@ -100,7 +100,8 @@ class Replicator {
   // Adds the partition's stale copies, and those of followers that are not needed, to `drops_`.
   void collect_drops(uint32_t partition, Batch& batch);
   void send_snapshot(uint32_t partition, std::span<const NodeId> new_followers, Batch& batch);
-  void append_to_section(NodeId to, const Bytes& snapshot, Batch& batch);
+  // The batch's section for this node. The next snapshot has about `snapshot_bytes`.
+  Writer& section_for(NodeId to, size_t snapshot_bytes, Batch& batch);
   Batch& begin_batch();
   // Removes the oldest batches, up to the first that still lacks an acknowledgement.
   void retire_batches();
