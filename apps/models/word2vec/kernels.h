@@ -8,8 +8,7 @@ namespace hemiola {
 
 // Group g trains the next counts[g] words of `inputs` against the `width` words from outputs[g *
 // width] on: the positive one, then the negatives. A negative equal to the positive word is
-// skipped. A RowPlaces is indexed by word, unless it has pointers: then at[i] is the row of
-// inputs[i] or outputs[i].
+// skipped. A word is given as the index of its row in a RowPlaces.
 struct Word2VecGroups {
   const unsigned* inputs = nullptr;
   const unsigned* outputs = nullptr;
@@ -38,10 +37,6 @@ struct Word2VecKernels {
   // returns the loss. It changes no row.
   double (*gains)(const float* x, const float* const* rows, const unsigned* outputs, size_t width,
                   const Word2VecStep& step, float* gains) = nullptr;
-
-  // change += gain * y, then y += gain * x. The caller adds `change` to x.
-  void (*update_output_row)(float* y, const float* x, float* change, float gain,
-                            size_t dim) = nullptr;
 
   // products[j] = x.y_j for the n rows y_j = ys + j * stride.
   void (*dots)(const float* x, const float* ys, size_t stride, size_t n, size_t dim,

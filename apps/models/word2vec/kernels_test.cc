@@ -45,8 +45,8 @@ struct Word2VecKernelState {
     const Word2VecGroups groups{inputs.data(), outputs.data(), shared ? counts.data() : nullptr,
                                 counts.size(), width};
     std::vector<float*> input_at, output_at;
-    for (const unsigned i : inputs) input_at.push_back(&input[i * stride]);
-    for (const unsigned o : outputs) output_at.push_back(&output[o * stride]);
+    for (size_t i = 0; i < kRows; ++i) input_at.push_back(&input[i * stride]);
+    for (size_t o = 0; o < kRows; ++o) output_at.push_back(&output[o * stride]);
     const RowPlaces in =
         by_pointer ? RowPlaces{input_at.data()} : RowPlaces{nullptr, input.data(), stride};
     const RowPlaces out =
@@ -140,29 +140,6 @@ TEST(Word2VecKernels, Gains_and_losses_are_accurate_however_large_the_dot_produc
       const double loss = kernels->gains(&one, rows, outputs, 2, {1, 1.0f}, gains);
       EXPECT_NEAR(loss, expected, 1e-6 + 1e-5 * expected) << z;
       for (size_t j = 0; j < 2; ++j) EXPECT_NEAR(gains[j], reference[j], 1e-6) << z;
-    }
-  }
-}
-
-TEST(Word2VecKernels, Update_output_row_computes_both_updates_from_the_old_values) {
-  Random random(6);
-  for (const size_t dim : {1, 5, 16, 100, 131}) {
-    std::vector<float> x(dim), y(dim), change(dim);
-    for (auto* values : {&x, &y, &change}) {
-      for (float& v : *values) v = static_cast<float>(random.uniform(-1, 1));
-    }
-    auto reference_y = y, reference_change = change;
-    Word2VecKernels::plain.update_output_row(reference_y.data(), x.data(), reference_change.data(),
-                                             0.3f, dim);
-    EXPECT_NEAR(reference_y[dim - 1], y[dim - 1] + 0.3f * x[dim - 1], 1e-6);
-    EXPECT_NEAR(reference_change[dim - 1], change[dim - 1] + 0.3f * y[dim - 1], 1e-6);
-    for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
-      auto new_y = y, new_change = change;
-      kernels->update_output_row(new_y.data(), x.data(), new_change.data(), 0.3f, dim);
-      for (size_t c = 0; c < dim; ++c) {
-        EXPECT_NEAR(new_y[c], reference_y[c], 1e-6);
-        EXPECT_NEAR(new_change[c], reference_change[c], 1e-6);
-      }
     }
   }
 }

@@ -1,8 +1,8 @@
 #include "models/word2vec/pass.h"
 
-#include <algorithm>
+#include <memory>
 
-#include "hemiola/kernels/vec.h"
+#include "models/word2vec/step_rows.h"
 
 namespace hemiola {
 namespace {
@@ -11,16 +11,12 @@ constexpr TableId kInput{0};
 constexpr TableId kOutput{1};
 constexpr uint32_t kSampler = 0;
 
-float* row_at(const RowPlaces& rows, size_t place, uint32_t word) {
-  return rows.at ? rows.at[place] : rows.base + word * rows.stride;
-}
+struct Word2VecScratch {
+  explicit Word2VecScratch(const Word2VecShape& shape)
+      : input(kInput, shape.words, shape.dim), output(kOutput, shape.words, shape.dim) {}
 
-// Rows are prefetched this many groups ahead, which hides a cache miss.
-constexpr size_t kGroupsAhead = 4;
-
-void prefetch_into_cache(const float* row, size_t dim) {
-  for (size_t c = 0; c < dim; c += 16) __builtin_prefetch(row + c, 1);
-}
+  Word2VecStepRows input, output;
+};
 
 }  // namespace
 
@@ -99,14 +95,6 @@ void Word2VecPass::lay_out(const Planned& step) {
   groups_ = shape_.shared ? counts_.size() : inputs_.size();
 }
 
-void Word2VecPass::find_rows(TableId table, std::span<const uint32_t> words,
-                             std::vector<float*>& rows) {
-  keys_.resize(words.size());
-  rows.resize(words.size());
-  for (size_t i = 0; i < words.size(); ++i) keys_[i] = Key{words[i]};
-  params_.rows(table, keys_, Access::write, rows);
-}
-
 double Word2VecPass::train(float rate) {
   request_step(shape_.lookahead);
   const Planned step = planned_.front();
@@ -114,64 +102,26 @@ double Word2VecPass::train(float rate) {
   ++next_step_;
   if (step.span.pairs == 0) return 0;
   lay_out(step);
-  RowPlaces input, output;
-  if (input_) {
-    input = {nullptr, input_->base, input_->stride};
-    output = {nullptr, output_->base, output_->stride};
-  } else {
-    find_rows(kInput, inputs_, input_rows_);
-    find_rows(kOutput, outputs_, output_rows_);
-    input = {input_rows_.data()};
-    output = {output_rows_.data()};
+  if (input_ && !params_.latches(kInput).needed() && !params_.latches(kOutput).needed()) {
+    return train_laid_out({nullptr, input_->base, input_->stride},
+                          {nullptr, output_->base, output_->stride}, rate);
   }
+  if (!params_.scratch) params_.scratch = std::make_shared<Word2VecScratch>(shape_);
+  auto& rows = *static_cast<Word2VecScratch*>(params_.scratch.get());
+  const RowPlaces input = rows.input.fetch(params_, inputs_);
+  const RowPlaces output = rows.output.fetch(params_, outputs_);
+  const double loss = train_laid_out(input, output, rate);
+  rows.input.write_back(params_);
+  rows.output.write_back(params_);
+  return loss;
+}
+
+double Word2VecPass::train_laid_out(const RowPlaces& input, const RowPlaces& output,
+                                    float rate) const {
   const Word2VecGroups groups{inputs_.data(), outputs_.data(),
                               shape_.shared ? counts_.data() : nullptr, groups_,
                               size_t{1} + shape_.negatives};
-  return train_laid_out(groups, input, output, {shape_.dim, rate});
-}
-
-double Word2VecPass::train_laid_out(const Word2VecGroups& groups, const RowPlaces& input,
-                                    const RowPlaces& output, const Word2VecStep& step) {
-  if (params_.latches(kInput).needed() || params_.latches(kOutput).needed()) {
-    return train_latched(groups, input, output, step);
-  }
-  return kernels_.train(groups, input, output, step);
-}
-
-// Like Word2VecKernels::train, but each row changes under its latch, so that no change is lost.
-// Another worker may change a row between gradient and step: the gradient is then slightly older.
-double Word2VecPass::train_latched(const Word2VecGroups& groups, const RowPlaces& input,
-                                   const RowPlaces& output, const Word2VecStep& step) {
-  const VecKernels& v = vec();
-  Latches& input_latches = params_.latches(kInput);
-  Latches& output_latches = params_.latches(kOutput);
-  float* y[kWord2VecMaxWidth];
-  float gains[kWord2VecMaxWidth];
-  before_.resize(step.dim);
-  size_t pair = 0;
-  double loss = 0;
-  for (size_t g = 0; g < groups.size; ++g) {
-    const unsigned* outputs = groups.outputs + g * groups.width;
-    const size_t now = g * groups.width;
-    const size_t later = std::min(g + kGroupsAhead, groups.size - 1) * groups.width;
-    for (size_t j = 0; j < groups.width; ++j) {
-      prefetch_into_cache(row_at(output, later + j, groups.outputs[later + j]), step.dim);
-      y[j] = row_at(output, now + j, outputs[j]);
-    }
-    for (size_t i = 0; i < (groups.counts ? groups.counts[g] : 1); ++i, ++pair) {
-      float* x = row_at(input, pair, groups.inputs[pair]);
-      loss += kernels_.gains(x, y, outputs, groups.width, step, gains);
-      v.copy(before_.data(), x, step.dim);
-      change_.assign(step.dim, 0);
-      for (size_t j = 0; j < groups.width; ++j) {
-        LatchGuard guard(output_latches, y[j]);
-        kernels_.update_output_row(y[j], before_.data(), change_.data(), gains[j], step.dim);
-      }
-      LatchGuard guard(input_latches, x);
-      v.add(x, change_.data(), step.dim);
-    }
-  }
-  return loss;
+  return kernels_.train(groups, input, output, {shape_.dim, rate});
 }
 
 }  // namespace hemiola

@@ -45,11 +45,7 @@ class Word2VecPass {
   void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
   // Draws the step's negative samples, and lists its words in inputs_, outputs_ and counts_.
   void lay_out(const Planned& step);
-  void find_rows(TableId table, std::span<const uint32_t> words, std::vector<float*>& rows);
-  double train_laid_out(const Word2VecGroups& groups, const RowPlaces& input,
-                        const RowPlaces& output, const Word2VecStep& step);
-  double train_latched(const Word2VecGroups& groups, const RowPlaces& input,
-                       const RowPlaces& output, const Word2VecStep& step);
+  double train_laid_out(const RowPlaces& input, const RowPlaces& output, float rate) const;
 
   const Word2VecShape shape_;
   const Word2VecKernels& kernels_;
@@ -65,8 +61,6 @@ class Word2VecPass {
   // The arrays of the step's Word2VecGroups. counts_ applies only if shape_.shared is set.
   std::vector<uint32_t> inputs_, outputs_, counts_;
   size_t groups_ = 0;
-  std::vector<float*> input_rows_, output_rows_;  // the rows of the words in inputs_ and outputs_
-  std::vector<float> before_, change_;            // an input row before its update, and the update
 };
 
 }  // namespace hemiola

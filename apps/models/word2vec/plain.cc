@@ -7,10 +7,6 @@
 namespace hemiola {
 namespace {
 
-float* row_of(const RowPlaces& rows, size_t place, unsigned word) {
-  return rows.at ? rows.at[place] : rows.base + word * rows.stride;
-}
-
 double gains_of(const float* x, const float* const* rows, const unsigned* outputs, size_t width,
                 const Word2VecStep& step, float* gains) {
   double loss = 0;
@@ -46,22 +42,15 @@ double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlac
   for (size_t g = 0; g < groups.size; ++g) {
     const unsigned* outputs = groups.outputs + g * groups.width;
     for (size_t j = 0; j < groups.width; ++j) {
-      rows[j] = row_of(output, g * groups.width + j, outputs[j]);
+      rows[j] = output[outputs[j]];
     }
     for (size_t i = 0; i < (groups.counts ? groups.counts[g] : 1); ++i, ++pair) {
-      float* x = row_of(input, pair, groups.inputs[pair]);
+      float* x = input[groups.inputs[pair]];
       loss += gains_of(x, rows, outputs, groups.width, step, gains);
       update_rows(x, rows, groups.width, gains, step.dim);
     }
   }
   return loss;
-}
-
-void update_output_row(float* y, const float* x, float* change, float gain, size_t dim) {
-  for (size_t c = 0; c < dim; ++c) {
-    change[c] += gain * y[c];
-    y[c] += gain * x[c];
-  }
 }
 
 void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, float* products) {
@@ -71,7 +60,7 @@ void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, 
   }
 }
 
-constexpr Word2VecKernels kKernels = {train, gains_of, update_output_row, dots};
+constexpr Word2VecKernels kKernels = {train, gains_of, dots};
 
 }  // namespace
 

@@ -13,21 +13,6 @@ namespace {
 constexpr size_t kAhead = 4;
 constexpr size_t kLanes = kWidth < 8 ? 4 : 8;  // gains that are computed at once
 
-struct Direct {
-  float* base;
-  size_t stride;
-
-  explicit Direct(const RowPlaces& rows) : base(rows.base), stride(rows.stride) {}
-  HEMIOLA_INLINE float* row(size_t, unsigned word) const { return base + word * stride; }
-};
-
-struct Listed {
-  float* const* at;
-
-  explicit Listed(const RowPlaces& rows) : at(rows.at) {}
-  HEMIOLA_INLINE float* row(size_t place, unsigned) const { return at[place]; }
-};
-
 // Computes x.y_j for J rows, with separate accumulators for each register width.
 template <size_t J>
 struct Products {
@@ -166,18 +151,19 @@ struct UpdateRows {
   }
 };
 
-template <size_t J, class Rows>
-HEMIOLA_INLINE void fetch_group(const Word2VecGroups& groups, size_t g, const Rows& output,
+template <size_t J>
+HEMIOLA_INLINE void fetch_group(const Word2VecGroups& groups, size_t g, const RowPlaces& output,
                                 size_t dim) {
   const size_t width = J > 0 ? J : groups.width;
   const unsigned* outputs = groups.outputs + g * width;
-  for (size_t j = 0; j < width; ++j) fetch<1>(output.row(g * width + j, outputs[j]), dim);
+  for (size_t j = 0; j < width; ++j) fetch<1>(output[outputs[j]], dim);
 }
 
 // K is the number of columns and J that of the output rows in a group, or 0 if the number is not
 // known at compile time.
-template <size_t K, size_t J, class Rows>
-double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Word2VecStep& step) {
+template <size_t K, size_t J>
+double train_all(const Word2VecGroups& groups, RowPlaces input, RowPlaces output,
+                 const Word2VecStep& step) {
   const size_t dim = K > 0 ? K : step.dim;
   const size_t width = J > 0 ? J : groups.width;
   const float rate = step.rate;
@@ -190,10 +176,10 @@ double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Wo
   for (size_t g = 0; g < groups.size; ++g) {
     if (g + kAhead < groups.size) fetch_group<J>(groups, g + kAhead, output, dim);
     const unsigned* outputs = groups.outputs + g * width;
-    for (size_t j = 0; j < width; ++j) y[j] = output.row(g * width + j, outputs[j]);
+    for (size_t j = 0; j < width; ++j) y[j] = output[outputs[j]];
     const size_t count = groups.counts ? groups.counts[g] : 1;
     for (size_t i = 0; i < count; ++i, ++pair) {
-      float* x = input.row(pair, groups.inputs[pair]);
+      float* x = input[groups.inputs[pair]];
       all_products<J>(x, y, width, dim, z);
       compute_gains(z, outputs, width, rate, gains, loss);
       UpdateRows<J> update{x, y, gains, width};
@@ -207,16 +193,15 @@ double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Wo
   return sum + sum_of<kLanes>(loss);
 }
 
-template <size_t K, class Rows>
-double dispatch_on_width(const Word2VecGroups& groups, Rows input, Rows output,
+template <size_t K>
+double dispatch_on_width(const Word2VecGroups& groups, RowPlaces input, RowPlaces output,
                          const Word2VecStep& step) {
   if (groups.width == 6) return train_all<K, 6>(groups, input, output, step);
   return train_all<K, 0>(groups, input, output, step);
 }
 
-template <class Rows>
-double dispatch_on_dim(const Word2VecGroups& groups, Rows input, Rows output,
-                       const Word2VecStep& step) {
+double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
+             const Word2VecStep& step) {
   switch (step.dim) {
     case 100:
       return dispatch_on_width<100>(groups, input, output, step);
@@ -227,12 +212,6 @@ double dispatch_on_dim(const Word2VecGroups& groups, Rows input, Rows output,
     default:
       return dispatch_on_width<0>(groups, input, output, step);
   }
-}
-
-double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
-             const Word2VecStep& step) {
-  return input.at ? dispatch_on_dim(groups, Listed(input), Listed(output), step)
-                  : dispatch_on_dim(groups, Direct(input), Direct(output), step);
 }
 
 double gains_of(const float* x, const float* const* rows, const unsigned* outputs, size_t width,
@@ -249,27 +228,6 @@ double gains_of(const float* x, const float* const* rows, const unsigned* output
   return sum_of<kLanes>(loss);
 }
 
-struct UpdateOutputRow {
-  float* y;
-  const float* x;
-  float* change;
-  float gain;
-
-  template <size_t W>
-  HEMIOLA_INLINE void run(size_t i) {
-    HEMIOLA_LOAD(W, a, x + i);
-    HEMIOLA_LOAD(W, b, y + i);
-    HEMIOLA_LOAD(W, c, change + i);
-    HEMIOLA_STORE(W, change + i, c + gain * b);
-    HEMIOLA_STORE(W, y + i, b + gain * a);
-  }
-};
-
-void update_output_row(float* y, const float* x, float* change, float gain, size_t dim) {
-  UpdateOutputRow part{y, x, change, gain};
-  sweep<kWidth>(dim, 0, part);
-}
-
 void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, float* products) {
   constexpr size_t kRows = 8;
   const float* y[kRows];
@@ -284,7 +242,7 @@ void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, 
   }
 }
 
-constexpr Word2VecKernels kKernels = {train, gains_of, update_output_row, dots};
+constexpr Word2VecKernels kKernels = {train, gains_of, dots};
 
 }  // namespace
 

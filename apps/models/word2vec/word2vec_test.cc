@@ -13,6 +13,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/local_parameters.h"
 #include "hemiola/kernels/vec.h"
+#include "models/word2vec/step_rows.h"
 
 namespace hemiola {
 namespace {
@@ -158,6 +159,24 @@ TEST(Word2Vec, Two_threads_with_latches_still_separate_the_topics) {
   EXPECT_GT(metric(task, params, "topic"), 0.8);
 }
 
+TEST(Word2Vec, Overlapping_steps_with_latches_lose_no_change) {
+  const Topics topics(10);
+  const Word2VecTask task(topics.data(), small_options());
+  LocalTables tables(task.tables(), true);
+  LocalParameters params(tables);
+  Word2VecStepRows first(Word2VecTask::kOutput, Topics::kWords, small_options().dim);
+  Word2VecStepRows second(Word2VecTask::kOutput, Topics::kWords, small_options().dim);
+  for (Word2VecStepRows* step : {&first, &second}) {
+    std::array<uint32_t, 3> words{7, 3, 7};
+    const RowPlaces rows = step->fetch(params, words);
+    for (const uint32_t index : words) rows[index][0] += 1;
+  }
+  first.write_back(params);
+  second.write_back(params);
+  EXPECT_EQ(tables.row(Word2VecTask::kOutput, Key{7})[0], 4);
+  EXPECT_EQ(tables.row(Word2VecTask::kOutput, Key{3})[0], 2);
+}
+
 TEST(Word2Vec, A_small_text_is_learnt_though_each_word_is_a_large_share_of_it) {
   const Topics topics(60);
   Word2VecOptions options;
@@ -224,6 +243,7 @@ TEST(Word2Vec, The_rows_and_samples_that_a_step_uses_were_announced_in_advance) 
         const std::set<uint32_t> ahead(announced.begin(), announced.end()),
             now(keys.begin(), keys.end());
         EXPECT_EQ(ahead, now) << "step " << step << ", table " << table;
+        EXPECT_EQ(keys.size(), now.size()) << "a word was looked up twice";
       }
     }
   }
