@@ -60,7 +60,7 @@ double misfit_of_job(const SamplerSpec& spec, std::vector<std::string> settings,
 
 // Samplers cannot draw from a rotated table.
 TEST(SamplingOracle, The_default_is_unbiased_under_every_placement) {
-  for (const uint64_t seed : seeds(2, 4)) {
+  for (const uint64_t seed : seeds(1, 4)) {
     for (const std::string placement :
          {"static", "relocate", "replicate", "replicate(8)", "nups", "nups(8)", "intent"}) {
       for (SamplerSpec spec : {uniform_keys(kSampledRows), unigram_keys(kSampledRows)}) {
