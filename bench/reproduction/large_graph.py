@@ -56,13 +56,14 @@ def large_graph(lab):
                 f"{run['bytes_sent'] / run['samples']:.0f}"]
 
     def real_row(name, run):
-        return [*row(name, run), f"{run['cpu_seconds']:.0f}", f"{run['peak_mb']:.0f}"]
+        """Leaves out the wall times, because the processes share one machine's cores."""
+        return [name, *row(name, run)[3:], f"{run['cpu_seconds']:.0f}", f"{run['peak_mb']:.0f}"]
 
     columns = [f"seconds to MRR {target:.3f}", "seconds per epoch", "final MRR", "bytes per fact"]
     tables = [
         [["simulated", *columns], row("1 node, no limit", baseline),
          *(row(f"{n} nodes, `{p}`", run) for n in simulated for p, run in simulated[n].items())],
-        [["real processes", *columns, "CPU seconds", "peak MB of a node"],
+        [["real processes", *columns[2:], "CPU seconds", "peak MB of a node"],
          real_row("1 node, no limit", real_baseline),
          *(real_row(f"{REAL_NODES} nodes, `{p}`", run) for p, run in real.items())]]
     over_nodes = {p: [(1, seconds(baseline)), *((n, seconds(simulated[n][p])) for n in simulated)]
