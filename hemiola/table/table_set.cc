@@ -326,13 +326,8 @@ TableSet::Memory TableSet::memory() const {
       memory.cache_bytes += cache->bytes();
     }
     const auto guard = table->store->lock_shared();
-    memory.owned_bytes += table->store->bytes_of_push_counts();
-    for (uint32_t number = 0; number < table->homes.size(); ++number) {
-      const table::Partition* const partition = table->store->partition(number);
-      if (partition == nullptr) continue;
-      (table->store->owned(number) ? memory.owned_bytes : memory.backup_bytes) +=
-          partition->bytes();
-    }
+    memory.owned_bytes += table->store->owned_bytes() + table->store->bytes_of_push_counts();
+    memory.backup_bytes += table->store->backup_bytes();
   }
   return memory;
 }

@@ -118,6 +118,21 @@ TEST(ManyTables, The_cache_goes_to_the_table_in_use_and_no_update_is_lost_on_the
   }
 }
 
+TEST(ManyTables, A_store_knows_its_size_without_visiting_its_partitions) {
+  const TableSpec spec{"sparse", 0, 3};
+  table::RowStore store(spec, 1);
+  for (uint32_t number = 0; number < 4; ++number) {
+    table::Partition& partition = store.reset(number);
+    if (number > 0) store.own(number, true);
+    for (const Key key : consecutive_keys(0, 100)) partition.append(key);
+  }
+  store.disown(1);
+  store.drop(2);
+  store.remove_rows(3, std::vector<uint32_t>{1, 2});
+  EXPECT_EQ(store.owned_bytes(), store.partition(3)->bytes());
+  EXPECT_EQ(store.backup_bytes(), store.partition(0)->bytes() + store.partition(1)->bytes());
+}
+
 TEST(ManyTables, A_cache_that_releases_memory_keeps_the_copies_that_are_still_in_it) {
   constexpr uint32_t kRows = 20'000, kKept = 15'000;
   table::RowCache cache(64, false, kRows, 1);

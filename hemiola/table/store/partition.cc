@@ -28,11 +28,24 @@ PartitionShape::PartitionShape(const TableSpec& table)
       stride(table.sparse() ? key_floats + table.row_length : row_stride(table.row_length)),
       layout(layout_for(table, stride)) {}
 
+class Partition::Resizing {
+ public:
+  explicit Resizing(Partition& partition) : partition_(partition) {
+    partition_.sum_of_bytes() -= partition_.bytes();
+  }
+  ~Resizing() { partition_.sum_of_bytes() += partition_.bytes(); }
+
+ private:
+  Partition& partition_;
+};
+
 Partition::Partition(PartitionShape& shape, uint32_t number)
     : number_(number),
       size_(shape.spec.sparse() ? 0 : shape.partitioning.rows_in(number)),
       shape_(shape),
-      stride_(shape.stride) {}
+      stride_(shape.stride) {
+  sum_of_bytes() += bytes();
+}
 
 Partition::Partition(PartitionShape& shape, uint32_t number, float* table)
     : Partition(shape, number) {
@@ -42,6 +55,7 @@ Partition::Partition(PartitionShape& shape, uint32_t number, float* table)
 }
 
 Partition::~Partition() {
+  sum_of_bytes() -= bytes();
   free_index();
   while (in_pool_ && !chunks_.empty()) free_last_chunk();
 }
@@ -79,6 +93,7 @@ void Partition::materialise() {
 }
 
 void Partition::become_owned(bool with_flags) {
+  const Resizing resizing(*this);
   materialise();
   if (shape_.spec.sparse() && !owned_) rebuild_index();
   owned_ = state.is_primary = true;
@@ -96,6 +111,7 @@ void Partition::become_owned(bool with_flags) {
 }
 
 void Partition::become_backup() {
+  const Resizing resizing(*this);
   owned_ = has_flags_ = false;
   free_index();
   flags_.clear();
@@ -135,6 +151,7 @@ uint32_t Partition::find(Key wanted, uint64_t hash) const {
 }
 
 uint32_t Partition::append(Key new_key, const void* values) {
+  const Resizing resizing(*this);
   if (size_ + 1 == kSlotMask) {
     throw Error(fmt::format("table `{}` has reached the limit of {} rows in one partition",
                             shape_.spec.name, size_));
@@ -161,6 +178,7 @@ uint32_t Partition::append(Key new_key, const void* values) {
 
 void Partition::remove(std::span<const uint32_t> slots) {
   if (slots.empty()) return;
+  const Resizing resizing(*this);
   uint32_t kept = slots[0];
   for (uint32_t slot = kept; slot < size_; ++slot) {
     if (!slots.empty() && slots[0] == slot) {

@@ -64,6 +64,9 @@ struct PartitionShape {
   ChunkPool row_pool;
   // By the number of entries, so that a pool is freed when all indexes have outgrown it.
   std::map<size_t, ChunkPool> index_pools;
+  // The sums of Partition::bytes().
+  size_t owned_bytes = 0;
+  size_t backup_bytes = 0;
 };
 
 // Thread safety: the RowStore's lock protects everything except the rows' values, their flags and
@@ -143,6 +146,9 @@ class Partition {
   size_t bytes_of_chunk(size_t chunk) const;
   void free_last_chunk();
   void add_chunk();
+  // Keeps the sums in `shape_` right if the partition changes during its lifetime.
+  class Resizing;
+  size_t& sum_of_bytes() const { return owned_ ? shape_.owned_bytes : shape_.backup_bytes; }
   void insert_into_index(uint32_t slot, uint64_t hash);
   void rebuild_index();
   void free_index();

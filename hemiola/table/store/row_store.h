@@ -65,6 +65,9 @@ class RowStore {
   void remove_rows(uint32_t number, std::span<const uint32_t> slots);
   // The number of rows removed so far. Each removal makes all earlier results of find() invalid.
   uint64_t removals() const { return removals_; }
+  // The sums of Partition::bytes(). REQUIRES: lock_shared().
+  size_t owned_bytes() const { return shape_.owned_bytes; }
+  size_t backup_bytes() const { return shape_.backup_bytes; }
   // Allocates all partitions of a dense table in one array.
   void make_array();
 
