@@ -179,6 +179,7 @@ void RowService::note_changes(std::span<const OwnedRow> rows, NodeId author) {
   const bool refreshes = server_.directory_entries() > 0;
   for (size_t i = 0; i < rows.size() && (backs_up || refreshes); ++i) {
     if (i + kPrefetchDistance < rows.size()) __builtin_prefetch(rows[i + kPrefetchDistance].flags);
+    if (backs_up) replicator_.prefetch_ahead(rows, i);
     if (rows[i].values == nullptr) continue;  // the row is not admitted yet
     if (backs_up) replicator_.note_change(rows[i]);
     if (refreshes) server_.note_change(rows[i], author);

@@ -41,6 +41,16 @@ class Replicator {
   // Begins to send. REQUIRES: every owned partition contains all pushes up to `applied`.
   void start() { started_ = true; }
 
+  // Call this at position `i` of a loop that passes `rows` to note_change().
+  [[gnu::always_inline]] void prefetch_ahead(std::span<const OwnedRow> rows, size_t i) const {
+    if (i + 2 * kPrefetchDistance >= rows.size()) return;
+    const uint32_t far = rows[i + 2 * kPrefetchDistance].partition;
+    __builtin_prefetch(&copies_[far]);
+    if (const Partition* owned = table_.store->owned(far))
+      __builtin_prefetch(&owned->state.changed);
+    if (const Partition* owned = table_.store->owned(rows[i + kPrefetchDistance].partition))
+      __builtin_prefetch(owned->state.changed.data() + owned->state.changed.size());
+  }
   void note_change(const OwnedRow& row) {
     if (copies_[row.partition].followers.empty() || row.has(OwnedRow::kChanged)) return;
     row.set(OwnedRow::kChanged, true);

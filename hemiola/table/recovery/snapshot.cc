@@ -45,9 +45,9 @@ uint32_t write_snapshot(NodeTable& table, uint32_t number, std::optional<uint32_
     packer.put(form, partition.row(slot), at);
     at += form.bytes();
   };
-  for (size_t i = 0; i < changed.size(); ++i) {
-    if (i + kPrefetchDistance < changed.size())
-      prefetch_row(partition.row(changed[i + kPrefetchDistance]), form.row_length());
+  for (size_t i = 0, ahead = 0; i < changed.size(); ++i) {
+    for (; ahead < std::min(i + kPrefetchDistance, changed.size()); ++ahead)
+      prefetch_row(partition.row(changed[ahead]), form.row_length());
     if (changed[i] >= known_rows) continue;
     std::memcpy(at, &changed[i], sizeof(uint32_t));
     at += sizeof(uint32_t);
@@ -82,10 +82,10 @@ std::optional<uint32_t> apply_snapshot(NodeTable& table, Reader& reader,
     return std::nullopt;
 
   partition->materialise();
-  for (uint32_t i = 0; i < head.changed; ++i, at += changed_bytes) {
+  for (uint32_t i = 0, ahead = 0; i < head.changed; ++i, at += changed_bytes) {
     uint32_t slot = 0;
-    if (i + kPrefetchDistance < head.changed) {
-      std::memcpy(&slot, at + kPrefetchDistance * changed_bytes, sizeof slot);
+    for (; ahead < std::min<size_t>(i + kPrefetchDistance, head.changed); ++ahead) {
+      std::memcpy(&slot, at + (ahead - i) * changed_bytes, sizeof slot);
       if (slot < head.first_new) prefetch_row(partition->row(slot), table.format.length());
     }
     std::memcpy(&slot, at, sizeof slot);
