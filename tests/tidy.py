@@ -186,6 +186,8 @@ EXCEPTIONS = {
     "hemiola/table/rotation/rotation.cc": "needs other nodes: tests/tables/placement_sweep_test.cc",
     "hemiola/table/row_service.cc": "needs other nodes: tests/tables/placement_sweep_test.cc",
     "hemiola/table/safe_points.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/services.cc": "needs other nodes: tests/tables/many_tables_test.cc",
+    "hemiola/table/cache/cache_budget.cc": "needs other nodes: tests/tables/many_tables_test.cc",
     "hemiola/table/state_machine.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/worker_calls.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/options/options.cc": "rotated tables: table/table_set_test.cc",
