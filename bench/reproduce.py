@@ -10,19 +10,20 @@ changed or a run has failed.
 import argparse
 import math
 import re
+import subprocess
 import sys
 from pathlib import Path
 
-from reproduction import claims
-from reproduction.fixed_partitions import fixed_partitions
+from reproduction.claims import backup, groups, tradeoff
 from reproduction.lab import ExperimentError, Lab
 from reproduction.large_graph import large_graph
+from reproduction.placement import placement
+from reproduction.staleness import staleness
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference" / "reproduction.md"
-# The last two take minutes each, so the test suite has no short form of them.
-EXPERIMENTS = claims.EXPERIMENTS | {"fixed_partitions": fixed_partitions,
-                                    "large_graph": large_graph}
+EXPERIMENTS = {work.__name__: work
+               for work in (staleness, placement, large_graph, groups, backup, tradeoff)}
 
 
 def format_cell(value):
@@ -62,7 +63,7 @@ def main():
                         help="first search for the best learning rates, and write them into the "
                              "job files")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data",
-                        help="folder with kos/, mnist/ and cifar10/")
+                        help="folder with kos/, wiki100m/, mnist/ and cifar10/")
     parser.add_argument("--program", type=Path, default=ROOT / "build" / "hemiola")
     args = parser.parse_args()
     for name in set(args.works) - set(EXPERIMENTS):
@@ -83,5 +84,5 @@ def main():
 if __name__ == "__main__":
     try:
         sys.exit(main())
-    except (ExperimentError, OSError) as error:
+    except (ExperimentError, OSError, subprocess.CalledProcessError) as error:
         sys.exit(str(error))

@@ -1,4 +1,4 @@
-"""One experiment for each of the five papers. With lab.short, it makes only the decisive runs."""
+"""The experiments on averaging schemes. With lab.short, they make only the decisive runs."""
 
 from collections import namedtuple
 from statistics import median
@@ -11,110 +11,11 @@ from .picture import bars, lines, svg
 # not to hold, which docs/reference/reproduction.md discusses.
 Finding = namedtuple("Finding", "picture tables holds refuted", defaults=[()])
 
-# No epoch has 1000 steps, so ssp(1000) is in effect ssp without a bound.
-STALENESS_SCHEMES = ["bsp", "ssp(1)", "ssp(3)", "ssp(10)", "ssp(30)", "async", "ssp(1000)"]
-FAST, SLOW = "10Gbit", "20Mbit"
-# For each job: its metric, the target value, and the upper limit of the plot's y axis.
-GOALS = {"mf": ("rmse", 0.825, 0.9), "lda": ("perplexity", 2000, 2600),
-         "lasso": ("objective", 0.46, 0.55)}
-
 
 def computing_and_waiting(summary):
     """Returns the mean seconds per worker. Its own stalls count as waiting."""
     computing = summary["time"]["compute"] / summary["workers"]
     return computing, summary["seconds"] - computing
-
-
-def time_to_target(lab, job, network, scheme):
-    """Returns the seconds and the summary. mf varies most, so it takes the median of five runs."""
-    metric, target, _ = GOALS[job]
-    args = [f"--bandwidth={network}", f"sync.scheme={scheme}"]
-    # Repeats differ in network jitter, which changes which worker gets which block. A different
-    # seed would also change the data.
-    jitters = range(10, 15) if job == "mf" else [10]
-
-    def sort_key(run):
-        return target_sort_key(curve(run, metric), target)
-
-    def median_run(*more):
-        runs = [lab.run(job, [*args, *more, f"--jitter={us}us"]) for us in jitters]
-        return sorted(runs, key=sort_key)[len(runs) // 2]
-
-    if job == "lda":  # sampling has no learning rate
-        run = median_run(*data.blogs(lab))
-    else:
-        run = median_run(lab.best_rate(job, f"{scheme} at {network}",
-                                       lambda r: sort_key(median_run(r)), max_rate=1))
-    return sort_key(run)[0], run
-
-
-def staleness(lab):
-    schemes = ["bsp", "ssp(10)", "async", "ssp(1000)"] if lab.short else STALENESS_SCHEMES
-    panels, table, times = [], [["seconds to the target", *schemes]], {}
-    for job in ["mf", "lasso"] if lab.short else GOALS:
-        metric, target, top = GOALS[job]
-        panels.append([])
-        for network in [SLOW if job == "mf" else FAST] if lab.short else [FAST, SLOW]:
-            seconds, runs = zip(*(time_to_target(lab, job, network, scheme) for scheme in schemes))
-            times[job, network] = dict(zip(schemes, seconds))
-            table.append([f"`{job}`, {metric} {target}, {network}/s", *seconds])
-            curves = {scheme: curve(run, metric) for scheme, run in zip(schemes, runs)}
-            split = dict(zip(schemes, map(computing_and_waiting, runs)))
-            panels[-1] += [
-                lines(f"{job}, {network}/s", "seconds", metric, curves, target, top=top),
-                bars(f"{job}, {network}/s: total seconds", split, ["computing", "waiting"])]
-    mf, lasso = times["mf", SLOW], times["lasso", FAST]
-    lda_claims = {} if lab.short else {
-        "lda, slow network: async takes over 1.1 times as long as ssp(10)":
-            times["lda", SLOW]["async"] > 1.1 * times["lda", SLOW]["ssp(10)"]}
-    return Finding(svg(list(zip(*panels))), [table], {
-        "mf, slow network: bsp takes over 1.5 times as long as ssp(10)":
-            mf["bsp"] > 1.5 * mf["ssp(10)"],
-        **lda_claims,
-        "lasso, fast network: ssp without a bound takes over 1.2 times as long as ssp(10)":
-            lasso["ssp(1000)"] > 1.2 * lasso["ssp(10)"]})
-
-
-def placement(lab):
-    args = data.graph(lab)
-    one_node = [*args, "--nodes=1"]
-    rate = lab.best_rate_for_run("kge", "one node", one_node,
-                                 lambda s: target_sort_key(curve(s, "mrr"), 1, True))
-    baseline = lab.run("kge", [*one_node, rate])
-    target = 0.9 * max(mrr for _, mrr in curve(baseline, "mrr"))
-    counts = [1, 8] if lab.short else [1, 2, 4, 8, 16]
-    policies = ["static", *([] if lab.short else ["relocate", "replicate"]), "nups", "intent"]
-    epoch_time, target_time, curves = {}, {}, {"one node": curve(baseline, "mrr")}
-    for policy in policies:
-        runs = {1: baseline} | {
-            n: lab.run("kge", [*args, rate, f"--nodes={n}", f"sync.placement={policy}"])
-            for n in counts[1:]}
-        epoch_time[policy] = {n: median(e["seconds"] for e in run["epochs"])
-                              for n, run in runs.items()}
-        target_time[policy] = {n: target_reached_at(curve(run, "mrr"), target, True)
-                               for n, run in runs.items()}
-        curves[policy] = curve(runs[8], "mrr")
-    curves["one node"] = curves.pop("one node")  # last, so that each placement keeps its colour
-
-    def over_nodes(title, times):
-        return lines(title, "nodes", "seconds", {p: times[p].items() for p in policies}, log="xy")
-
-    def speedup(times, n):
-        return f"{times[1] / times[n]:.2f} ×" if times[1] / times[n] else "not reached"
-
-    head = ["speedup per epoch; to 90 % of the MRR", *(f"{n} nodes" for n in counts[1:])]
-    table = [head] + [
-        [f"`{p}`", *(f"{speedup(epoch_time[p], n)}; {speedup(target_time[p], n)}"
-                     for n in counts[1:])]
-        for p in policies]
-    panels = [over_nodes("an epoch", epoch_time),
-              over_nodes("to 90 % of one node's MRR", target_time),
-              lines("8 nodes", "seconds", "MRR", curves, target)]
-    return Finding(svg([panels]), [table], {
-        f"8 nodes: {policy} reaches 90 % of the MRR in under half the time "
-        "of static and of one node":
-            2 * target_time[policy][8] < min(target_time["static"][8], target_time[policy][1])
-        for policy in ("nups", "intent")})
 
 
 def accuracy(summary):
@@ -253,6 +154,3 @@ def tradeoff(lab):
             4 * sent["local(8)"] < sent["allreduce"] and is_accurate["local(8)"],
         "gossip waits under half as long as allreduce, within 1.5 points":
             2 * time["gossip"][1] < time["allreduce"][1] and is_accurate["gossip"]})
-
-
-EXPERIMENTS = {work.__name__: work for work in (staleness, placement, groups, backup, tradeoff)}

@@ -1,5 +1,7 @@
 """Prepares the data sets of the experiments, and the job settings that name their files."""
 
+import bz2
+import collections
 import functools
 import gzip
 import itertools
@@ -25,21 +27,62 @@ def find_file(folder, pattern):
 
 
 def blogs(lab):
-    return [f"data.train={find_file(lab.data / 'kos', 'docword.kos.txt*')}"]
+    """Returns the path of the KOS corpus, uncompressed."""
+    path = find_file(lab.data / "kos", "docword.kos.txt*")
+    return lab.file("kos", lambda: subprocess.check_output(["zstd", "-dcf", path]))
 
 
-def graph(lab):
-    """Generates a knowledge graph with 40 entity types of 200 entities each. Each of 40 relations
-    links one type to the next, and the entities of a fact are drawn from a power law."""
+def generated_documents(lab, documents=400, length=100, words=2000, topics=16):
+    """Returns the path of a corpus in the format of blogs(), with two topics in each document."""
     rng = random.Random(1)
-    power_law = list(itertools.accumulate(1 / rank for rank in range(1, 201)))
-    pairs = {}
-    while len(pairs) < 21_000:
-        pairs[rng.randrange(40), *rng.choices(range(200), cum_weights=power_law, k=2)] = 1
-    facts = [f"e{c}.{a}\tr{c}\te{(c + 1) % 40}.{b}\n".encode() for c, a, b in pairs]
-    rng.shuffle(facts)
-    return [f"data.train={lab.file('graph-train', lambda: b''.join(facts[1000:]))}",
-            f"data.test={lab.file('graph-test', lambda: b''.join(facts[:1000]))}"]
+    zipf = list(itertools.accumulate(1 / rank for rank in range(1, words + 1)))
+    rankings = [rng.sample(range(1, words + 1), words) for _ in range(topics)]
+    counts = collections.Counter(
+        (document, word) for document in range(1, documents + 1)
+        for ranking in rng.sample(rankings, 2)
+        for word in rng.choices(ranking, cum_weights=zipf, k=length // 2))
+    entries = "".join(f"{document} {word} {n}\n" for (document, word), n in counts.items())
+    return lab.file("documents", f"{documents}\n{words}\n{len(counts)}\n{entries}".encode)
+
+
+def sentences(lab, count, length=25):
+    """Cuts the beginning of a text without line breaks into sentences of `length` words."""
+    def make():
+        with bz2.open(find_file(lab.data / "wiki100m", "*.bz2")) as file:
+            words = file.read(10 * count * length).split()
+        return b"".join(b" ".join(words[at:at + length]) + b"\n"
+                        for at in range(0, count * length, length))
+
+    return [f"data.train={lab.file(f'sentences-{count}', make)}"]
+
+
+def graph(lab, entities):
+    """Generates a graph with four facts per entity, in which a few entities are frequent tails.
+
+    Each entity belongs to a community of 8, and each community to one of 20 kinds. Even relations
+    are attributes, whose value depends on the head's kind, and odd ones link members of a
+    community. Relations, kinds and members follow Zipf's law."""
+    facts, tests, relations, kinds, members = 4 * entities, 1024, 40, 20, 8
+    rng = random.Random(1)
+
+    def zipf(count):
+        return rng.choices(range(count), [1 / rank for rank in range(1, count + 1)])[0]
+
+    kind_of = [zipf(kinds) for _ in range(entities // members)]
+
+    def fact(head):
+        relation, community = zipf(relations), head // members
+        tail = (community * members + zipf(members) if relation % 2
+                else f"value{relation}.{kind_of[community]}")
+        return fact(head) if tail == head else f"{head}\tr{relation}\t{tail}\n".encode()
+
+    seen = dict.fromkeys(map(fact, range(entities)))
+    while len(seen) < facts + tests:
+        seen[fact(rng.randrange(entities))] = None
+    train, test = list(seen)[:facts], list(seen)[facts:]
+    rng.shuffle(train)
+    return [f"data.train={lab.file(f'graph-{entities}-train', lambda: b''.join(train))}",
+            f"data.test={lab.file(f'graph-{entities}-test', lambda: b''.join(test))}"]
 
 
 def first_of_idx(folder, name, count):
@@ -80,23 +123,6 @@ def images(lab, kind):
     truncated(first_of_idx, "t10k-labels-idx1-ubyte", TEST)
     return [f"data.train={truncated(first_of_idx, 'train-images-idx3-ubyte', TRAIN)}",
             f"data.test={truncated(first_of_idx, 't10k-images-idx3-ubyte', TEST)}"]
-
-
-def pooled_digits(lab, count):
-    """The first MNIST images, reduced to the means of 7 x 7 squares of pixels and centred. Each is
-    written as 49 floats and its label."""
-    def make():
-        pixels = first_of_idx(lab.data / "mnist", "train-images-idx3-ubyte", count)[16:]
-        labels = first_of_idx(lab.data / "mnist", "train-labels-idx1-ubyte", count)[8:]
-        view = memoryview(pixels)
-        corners = [28 * y + x for y in range(0, 28, 4) for x in range(0, 28, 4)]
-        pooled = [[sum(sum(view[start + corner + 28 * y:][:4]) for y in range(4)) / (16 * 255)
-                   for corner in corners] for start in range(0, len(pixels), 28 * 28)]
-        means = [sum(column) / count for column in zip(*pooled)]
-        return b"".join(struct.pack("50f", *(x - mean for x, mean in zip(image, means)), label)
-                        for image, label in zip(pooled, labels))
-
-    return lab.file(f"pooled-digits-{count}", make)
 
 
 def large_graph_facts(entities=2_000_000, facts=2_500_000, tests=512):

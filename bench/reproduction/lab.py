@@ -99,9 +99,22 @@ class Lab:
     def run(self, job, args):
         """Simulates a job, with the flags on its file's `# world:` lines. Returns the summary."""
         flags = re.findall(r"^# world: (.+)", (HERE / f"{job}.toml").read_text(), re.MULTILINE)
-        if self.ablation:
-            args = filter(None, (re.sub(*self.ablation, arg) for arg in args))
-        return self.summary("sim", job, [*" ".join(flags).split(), *args])
+        return self.summary("sim", job, [*" ".join(flags).split(), *self.ablated(args)])
+
+    def ablated(self, args):
+        if not self.ablation:
+            return list(args)
+        return list(filter(None, (re.sub(*self.ablation, arg) for arg in args)))
+
+    def run_bench(self, name, args):
+        """Returns the JSON output of the program that is built from this folder's `name`.cc."""
+        program = self.program.parent / "bench/reproduction" / name
+        if not program.exists():
+            raise ExperimentError(f"{program} is missing; run scripts/build.sh bench_{name}")
+        args = self.ablated(map(str, args))
+        key = hashlib.sha256(program.read_bytes() + repr(args).encode()).hexdigest()[:16]
+        cached = self.file(f"{name}-{key}.json", lambda: subprocess.check_output([program, *args]))
+        return json.loads(cached.read_bytes())
 
     def run_real(self, job, args):
         return self.summary("train", job, args)
@@ -116,10 +129,10 @@ class Lab:
         cached = self.file(f"{job}-{key}.json", lambda: json.dumps(execute(command)).encode())
         return json.loads(cached.read_bytes())
 
-    def best_rate(self, job, case, cost, max_rate=math.inf):
+    def best_rate(self, job, case, cost):
         """Returns the setting with the best learning rate for a case, as the job file records it.
 
-        With `search`, it first tries lower and higher rates than the job's own, up to `max_rate`,
+        With `search`, it first tries lower and higher rates than the job's own,
         for as long as cost(setting) does not rise, and records the best one in the job file."""
         path = HERE / f"{job}.toml"
         text = path.read_text()
@@ -132,8 +145,7 @@ class Lab:
                 return math.inf, math.inf
 
         def walk(i, step):
-            while 0 <= i + step < len(RATES) and RATES[i + step] <= max_rate \
-                    and cost_at(i + step) <= cost_at(i):
+            while 0 <= i + step < len(RATES) and cost_at(i + step) <= cost_at(i):
                 i += step
             return i
 

@@ -10,17 +10,18 @@ import pytest
 from conftest import ROOT
 
 sys.path.append(str(ROOT / "bench"))
+from reproduce import EXPERIMENTS
 from reproduction import data
-from reproduction.claims import EXPERIMENTS
 from reproduction.lab import Lab, target_reached_at
 from reproduction.picture import lines, svg
 
 # Negative controls. Each has a key of EXPERIMENTS, a phrase that identifies one of its claims, and
 # a pattern and a replacement that switch the mechanism off in the arguments of its runs.
 CONTROLS = {
-    "no slack": ("staleness", "bsp takes", r"ssp\(10\)", "bsp"),
-    "no bound": ("staleness", "without a bound", r"ssp\(10\)", "ssp(1000)"),
-    "rows stay": ("placement", "90 % of the MRR", "=(nups|intent)$", "=static"),
+    "no slack": ("staleness", "bsp takes", r"ssp\(3\)", "bsp"),
+    "no bound": ("staleness", "async takes", r"ssp\(3\)", "async"),
+    "no replicas, remote samples": ("placement", "as classic", "=(nups|local)$",
+                                    lambda m: "=relocate" if m[1] == "nups" else "=independent"),
     "one group": ("groups", "one slow", r"groups\(.*", "groups(16)"),
     "nobody comes": ("groups", "fails and rejoins", "^--restart.*", ""),
     "nobody to mix with": ("backup", "16 workers", "--nodes=16", "--nodes=1"),
@@ -44,7 +45,7 @@ def reproduce(request, tmp_path_factory):
     return finding
 
 
-@pytest.mark.parametrize("work", EXPERIMENTS)
+@pytest.mark.parametrize("work", [work for work in EXPERIMENTS if work != "large_graph"])
 def test_the_claims_hold_as_the_page_says(reproduce, work):
     finding = reproduce(work)
     page = (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")

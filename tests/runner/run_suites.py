@@ -48,6 +48,8 @@ def build(suites, environment):
 
     if any(suite.group == "browser" for suite in suites):
         subprocess.check_call(["scripts/setup.sh", "--browser"])
+    if any(suite.path.endswith("reproduction_test.py") for suite in suites):
+        subprocess.check_call(["scripts/build.sh", "bench_ssp_lda"])
     if programs := programs_in("build/"):
         subprocess.check_call(["scripts/build.sh", *programs])
     if programs := programs_in("build-tsan/"):

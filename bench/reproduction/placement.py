@@ -1,0 +1,117 @@
+"""Does NuPS beat a classic parameter server and pure relocation (Renz-Wieland et al., 2022)?
+
+The jobs are small, but keep the paper's ratio of computing to traffic. A node's one worker stands
+for the paper's 8 threads. Rows have 1/31 of the paper's bytes, so 400 Mbit/s stand for 12.5 Gbit/s.
+The target and the claims were fixed before any run of more than one epoch on several nodes.
+"""
+
+import itertools
+from collections import namedtuple
+from statistics import median
+
+from . import data
+from .claims import Finding
+from .lab import target_reached_at
+from .picture import lines, svg
+
+NODES, THREADS = 8, 8
+EPOCHS, TARGET_EPOCHS = 6, 3  # the target is the quality of one node after TARGET_EPOCHS
+# The authors' program took 6.2 ms on our machine for a fact, which is 201 updates of 3 rows of 8 kB.
+SECONDS_PER_BYTE = 6.2e-3 / (201 * 3 * 8000)
+
+# `row_bytes` is the size in the paper, and `rows` counts the rows of all updates of an example.
+Task = namedtuple("Task", "metric row_bytes rows seeds data")
+TASKS = {
+    "kge": Task("mrr", 8000, 21 * 3, [1, 2, 3],
+                lambda lab: data.graph(lab, 4000 if lab.short else 20_000)),
+    "word2vec": Task("held_out_loss", 4000, 6 * 5, [1], lambda lab: data.sentences(lab, 12_000)),
+    "mf": Task("rmse", 8000, 2, [1], lambda lab: [])}
+
+CLASSIC, RELOCATION, NUPS, LOCAL = "classic", "relocation", "nups", "nups + local"
+# `baseline` is the curve of one node, and `speedup` is 0 if the target was missed. The last two
+# fields are per example.
+Result = namedtuple("Result", "curve baseline speedup bytes look_up_us")
+
+
+def systems(job):
+    def placed(placement, *more):
+        return ["sync.scheme=async", f"sync.placement={placement}", *more]
+
+    # Each thread fetches the rows of one example, and nothing is cached. Unlike async, a bound that
+    # is never reached makes owners send only what was asked for.
+    classic = ["sync.scheme=ssp(1000000)", "sync.placement=static", "sync.cache_mb=0",
+               f"train.batch_size={THREADS}"]
+    if job == "mf":  # it draws no samples, and always looks one step ahead
+        return {CLASSIC: classic, RELOCATION: placed("relocate"), NUPS: placed("nups")}
+    return {CLASSIC: [*classic, "sync.sampling=independent", "train.lookahead=0"],
+            RELOCATION: placed("relocate", "sync.sampling=independent"),
+            "nups + indep.": placed("nups", "sync.sampling=independent"),
+            NUPS: placed("nups"),  # the default sampling is a pool, as in the paper's untuned runs
+            LOCAL: placed("nups", "sync.sampling=local")}
+
+
+def measure(lab, job, inputs, settings):
+    """Returns a Result for each seed."""
+    task = TASKS[job]
+    cluster = [f"--nodes={NODES}", "--bandwidth=400Mbit", "sync.copies=1", *settings]
+
+    def run(args, epochs, seed=1, look_up=0):
+        cost = (SECONDS_PER_BYTE * task.row_bytes * task.rows + look_up) / THREADS
+        return lab.run(job, [*inputs, *args, f"train.epochs={epochs}", f"job.seed={seed}",
+                             f"--cost-per-example={cost * 1e9:.0f}ns"])
+
+    def training_curve(summary):
+        return list(zip(itertools.accumulate(epoch["seconds"] for epoch in summary["epochs"]),
+                        (epoch["metrics"][task.metric] for epoch in summary["epochs"])))
+
+    # The simulator runs the real tables but charges no time for them. The CPU time that it needs
+    # beyond that for one node is their cost on both sides. Tests must not depend on such a time.
+    look_up = 0
+    if not lab.short:
+        alone, together = run([], 1), run(cluster, 1)
+        look_up = (together["cpu_seconds"] - alone["cpu_seconds"]) / together["samples"]
+
+    def result(seed):
+        summary = run(cluster, EPOCHS, seed, look_up)
+        baseline, points = training_curve(run([], EPOCHS, seed)), training_curve(summary)
+        seconds, target = baseline[TARGET_EPOCHS - 1]
+        speedup = seconds / target_reached_at(points, target, task.metric == "mrr")
+        return Result(points, baseline, speedup, summary["bytes_sent"] / summary["samples"],
+                      1e6 * look_up)
+
+    return [result(seed) for seed in task.seeds[:1 if lab.short else None]]
+
+
+def table_row(name, results):
+    return [name, median(r.baseline[-1][0] / r.curve[-1][0] for r in results),
+            ", ".join(f"{r.speedup:.2f}" if r.speedup else "not reached" for r in results),
+            f"{median(r.curve[-1][1] for r in results):.3f}",
+            f"{median(r.bytes for r in results):.0f}", f"{results[0].look_up_us:.1f}"]
+
+
+def placement(lab):
+    table = [["8 nodes", "speedup per epoch", "to the target", "final quality",
+              "bytes per example", "look-ups, µs per example"]]
+    panels, speedups = [], {}
+    for job in ["kge"] if lab.short else TASKS:
+        inputs, metric = TASKS[job].data(lab), TASKS[job].metric
+        results = {name: measure(lab, job, inputs, settings)
+                   for name, settings in systems(job).items()
+                   if not lab.short or name in (CLASSIC, RELOCATION, LOCAL)}
+        baselines = [r.baseline for r in results[CLASSIC]]
+        table += [[f"**`{job}`**, one node", "1", "1",
+                   f"{metric} {median(points[-1][1] for points in baselines):.3f}", "", ""],
+                  *itertools.starmap(table_row, results.items())]
+        curves = {"one node": baselines[0]} | {name: r[0].curve for name, r in results.items()}
+        panels.append(lines(job, "seconds", metric, curves, baselines[0][TARGET_EPOCHS - 1][1], "x"))
+        speedups[job] = {name: median(r.speedup for r in results[name]) for name in results}
+    claims = {
+        f"{job}: {name} is over 1.1 times as fast as classic, relocation and one node":
+            speedup[name] > 1.1 * max(speedup[CLASSIC], speedup[RELOCATION], 1)
+        for job, speedup in speedups.items() for name in (NUPS, LOCAL) if name in speedup}
+    if not lab.short:
+        claims["in some task, a form of nups is at least 6 times as fast as one node"] = any(
+            speedup[name] >= 6 for speedup in speedups.values() for name in speedup if NUPS in name)
+        claims["in some task, classic is slower than one node"] = any(
+            speedup[CLASSIC] < 1 for speedup in speedups.values())
+    return Finding(svg([panels]), [table], claims)
