@@ -212,7 +212,7 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", default=["groups", "backup"], help="default: all")
     parser.add_argument("--images", nargs="+", choices=TARGETS, default=list(TARGETS))
     parser.add_argument("--data", type=Path, default=DATA, help="folder with mnist/ and cifar10/")
-    parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2],
+    parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3, 4],
                         help="for the case `backup`")
     parser.add_argument("--epochs", type=int, default=6)
     parser.add_argument("--micro-batch-ms", type=float, default=40)

@@ -3,6 +3,7 @@
 The jobs are small, but keep the paper's ratio of computing to traffic. A node's one worker stands
 for the paper's 8 threads. Rows have 1/31 of the paper's bytes, so 400 Mbit/s stand for 12.5 Gbit/s.
 The target and the claims were fixed before any run of more than one epoch on several nodes.
+The placement `intent` was added afterwards, and is part of no claim.
 """
 
 import itertools
@@ -16,7 +17,7 @@ from .picture import lines, svg
 
 NODES, THREADS = 8, 8
 EPOCHS, TARGET_EPOCHS = 6, 3  # the target is the quality of one node after TARGET_EPOCHS
-# The authors' program took 6.2 ms on our machine for a fact, which is 201 updates of 3 rows of 8 kB.
+# The authors' program took 6.2 ms on our machine for a fact: 201 updates of 3 rows of 8 kB.
 SECONDS_PER_BYTE = 6.2e-3 / (201 * 3 * 8000)
 
 # `row_bytes` is the size in the paper, and `rows` counts the rows of all updates of an example.
@@ -42,12 +43,14 @@ def systems(job):
     classic = ["sync.scheme=ssp(1000000)", "sync.placement=static", "sync.cache_mb=0",
                f"train.batch_size={THREADS}"]
     if job == "mf":  # it draws no samples, and always looks one step ahead
-        return {CLASSIC: classic, RELOCATION: placed("relocate"), NUPS: placed("nups")}
+        return {CLASSIC: classic, RELOCATION: placed("relocate"), NUPS: placed("nups"),
+                "intent": placed("intent")}
     return {CLASSIC: [*classic, "sync.sampling=independent", "train.lookahead=0"],
             RELOCATION: placed("relocate", "sync.sampling=independent"),
             "nups + indep.": placed("nups", "sync.sampling=independent"),
             NUPS: placed("nups"),  # the default sampling is a pool, as in the paper's untuned runs
-            LOCAL: placed("nups", "sync.sampling=local")}
+            LOCAL: placed("nups", "sync.sampling=local"),
+            "intent": placed("intent")}
 
 
 def measure(lab, job, inputs, settings):
@@ -103,7 +106,8 @@ def placement(lab):
                    f"{metric} {median(points[-1][1] for points in baselines):.3f}", "", ""],
                   *itertools.starmap(table_row, results.items())]
         curves = {"one node": baselines[0]} | {name: r[0].curve for name, r in results.items()}
-        panels.append(lines(job, "seconds", metric, curves, baselines[0][TARGET_EPOCHS - 1][1], "x"))
+        target = baselines[0][TARGET_EPOCHS - 1][1]
+        panels.append(lines(job, "seconds", metric, curves, target, log="x"))
         speedups[job] = {name: median(r.speedup for r in results[name]) for name in results}
     claims = {
         f"{job}: {name} is over 1.1 times as fast as classic, relocation and one node":
@@ -114,4 +118,5 @@ def placement(lab):
             speedup[name] >= 6 for speedup in speedups.values() for name in speedup if NUPS in name)
         claims["in some task, classic is slower than one node"] = any(
             speedup[CLASSIC] < 1 for speedup in speedups.values())
-    return Finding(svg([panels]), [table], claims)
+    return Finding(svg([panels]), [table], claims,
+                   refuted=[claim for claim in claims if claim.startswith(f"word2vec: {LOCAL}")])

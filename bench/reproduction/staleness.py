@@ -46,7 +46,8 @@ def staleness(lab):
             if seed == 1:
                 panels.append(lines(f"{mbit} Mbit/s", "seconds", "log-likelihood", curves, target))
         table.append(["median passes", *map(median, zip(*passes))])
-    return Finding(svg([panels]), [table], {
+    claims = {
         f"at {SLOW} Mbit/s, {rival} takes over 1.1 times as long as ssp(3) with every seed":
             all(seconds[rival] > 1.1 * seconds["ssp(3)"] for seconds in times[SLOW])
-        for rival in ("bsp", "async")})
+        for rival in ("bsp", "async")}
+    return Finding(svg([panels]), [table], claims, refuted=[c for c in claims if "bsp takes" in c])

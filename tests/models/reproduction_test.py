@@ -51,7 +51,8 @@ def test_the_claims_hold_as_the_page_says(reproduce, work):
     page = (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")
     for claim, holds in finding.holds.items():
         assert holds, (claim, finding.tables)
-        assert f"Holds: {claim}." in page
+        verdict = "**Does not hold**" if claim in finding.refuted else "Holds"  # in the full form
+        assert f"{verdict}: {claim}." in page
         assert any(control_work == work and words in claim
                    for control_work, words, *_ in CONTROLS.values())
     assert ElementTree.fromstring(finding.picture).tag.endswith("svg")
