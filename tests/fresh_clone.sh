@@ -1,5 +1,5 @@
 #!/bin/sh
-# Clones the repository into a new folder and runs the two commands of the README there, timed;
+# Clones the repository into a new folder and runs the README's demos and tests there, timed;
 # each should finish within 10 minutes. The data beside the repository, if any, are linked in.
 #
 # usage: tests/fresh_clone.sh [-k]     -k: keep the folder
@@ -21,6 +21,7 @@ timed() {
 }
 timed scripts/demo.sh
 timed scripts/test.sh
+timed scripts/demo.sh --pytorch
 [ -s runs/demo/latest/report.html ] || { failed=1; echo "FAILED: the demo left no report"; }
 changed="$(git status --porcelain)"
 [ -z "$changed" ] || { failed=1; echo "FAILED: left behind in the tree:" "$changed"; }
