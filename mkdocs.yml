@@ -66,73 +66,58 @@ plugins:
 nav:
   - Getting started:
       - Overview: index.md
-      - From one process to three machines: getting-started.md
+      - Getting started: getting-started.md
       - Glossary: glossary.md
       - All pages: contents.md
       - Changelog: changelog.md
-  - Guides:
-      - Train a PyTorch model:
-          - The training loop: python/pytorch.md
-          - Trainer and Lightning: python/frameworks.md
-          - Accelerate: python/accelerate.md
-          - GPUs: python/gpus.md
-          - Slow networks: python/local-steps.md
-          - Which scheme for which link: guides/slow-links.md
-      - Train large embeddings:
-          - In PyTorch: python/embeddings.md
-          - A click model: guides/click-model.md
-          - A two-tower recommender: guides/two-towers.md
-          - In NumPy: python/tables.md
-      - Write your own loop:
-          - In Python: python/run.md
-          - In C++: guides/own-programs.md
-          - Choosing a scheme: guides/choosing.md
-          - The simulator: guides/simulator.md
-          - What if?: guides/what-if.md
-      - Train a built-in model:
-          - Your data: guides/data.md
-          - Using a model: guides/using-a-model.md
-          - Recommendations from clicks: models/ranking.md
-          - Knowledge graph embeddings: models/kge.md
-          - Word vectors: models/word2vec.md
-          - Topic models: models/lda.md
-          - Neural networks: models/dense.md
-          - The Lasso: models/lasso.md
-      - Use an estimator in Python:
-          - All estimators: python/README.md
-          - python/recommender.md
-          - python/logistic-regression.md
-          - python/knowledge-graph.md
-          - python/word2vec.md
-  - Concepts:
+  - PyTorch:
+      - The training loop: python/pytorch.md
+      - Trainer, TRL and Lightning: python/frameworks.md
+      - Accelerate: python/accelerate.md
+      - GPUs: python/gpus.md
+      - Choosing a scheme: guides/choosing.md
+      - Slow networks: python/local-steps.md
+      - Large embeddings: python/embeddings.md
       - Joining and resuming: concepts/joining-and-resuming.md
+  - Running jobs:
+      - Launching: guides/launching.md
+      - Rented and spot machines: guides/rented-machines.md
+      - Ray: python/ray.md
+      - Failures and checkpoints: guides/failures.md
+      - Runs and their folders: guides/runs.md
+      - Reports: guides/reports.md
+      - Trackers and events: python/events.md
+      - The simulator: guides/simulator.md
+      - Security: security.md
+  - NumPy and C++:
+      - Tables: python/tables.md
+      - Your own loop in Python: python/run.md
+      - Your own loop in C++: guides/own-programs.md
+  - Built-in models:
+      - Your data: guides/data.md
+      - Using a model: guides/using-a-model.md
+      - Estimators in Python: python/README.md
+      - Recommenders: models/recommender.md
+      - Linear models: models/linear.md
+      - Knowledge graphs: models/kge.md
+      - Word vectors: models/word2vec.md
+      - Topic models: models/lda.md
+      - Neural networks: models/dense.md
+      - Batch size and learning rate: reference/steps.md
+  - Research:
       - Bounded staleness: concepts/staleness.md
       - Hot and cold parameters: concepts/parameter-placement.md
       - Worker groups: concepts/worker-groups.md
       - Dynamic backup workers: concepts/backup-workers.md
       - Exactness against cost: concepts/trade-offs.md
-  - Operations:
-      - Launching: guides/launching.md
-      - guides/rented-machines.md
-      - Ray: python/ray.md
-      - guides/runs.md
-      - Reports: guides/reports.md
-      - Events in Python, trackers and notebooks: python/events.md
-      - guides/checkpoints.md
-      - Fault tolerance: protocols/survival.md
-      - reference/endings.md
-      - Security: security.md
-  - Benchmarks:
-      - Results: reference/results.md
-      - reference/scaling.md
-      - reference/reproduction.md
+      - The papers' experiments: reference/reproduction.md
   - Reference:
-      - Overview: reference/api.md
+      - Python, C++ and settings: reference/api.md
+      - Limits: reference/limits.md
+      - Benchmarks: reference/results.md
       - Settings: generated/settings.md
-      - reference/events.md
-      - reference/record.md
-      - reference/limits.md
-      - Batch size and learning rate: reference/steps.md
+      - Events and exit codes: reference/events.md
+      - The record of a run: reference/record.md
       # hooks.py fills these three sections.
       - Python: generated/python/
       - C++: generated/cpp/
@@ -140,22 +125,11 @@ nav:
   - Internals:
       - Architecture: architecture.md
       - Contributing: contributing.md
-      - The cluster:
-          - protocols/cluster.md
-          - protocols/fleet.md
-          - protocols/wire.md
-      - Steps:
-          - protocols/exact-steps.md
-          - protocols/local-steps.md
-      - Tables:
-          - Consistency: protocols/tables.md
-          - Placement: protocols/placement.md
-          - Negative sampling: protocols/sampling.md
-          - Rotate and merge: protocols/sharing.md
-      - Averaging:
-          - Overview: protocols/averages.md
-          - All-reduce: protocols/allreduce.md
-          - DiLoCo: protocols/diloco.md
-          - Gossip: protocols/gossip.md
-          - Groups: protocols/groups.md
-          - Consensus and backup workers: protocols/backup.md
+      - The cluster: protocols/cluster.md
+      - The fleet: protocols/fleet.md
+      - The wire: protocols/wire.md
+      - Exact and local steps: protocols/exact-steps.md
+      - Tables: protocols/tables.md
+      - Placement and sampling: protocols/placement.md
+      - Recovery: protocols/survival.md
+      - Averaging: protocols/averages.md

@@ -19,7 +19,6 @@ constexpr size_t kMaxScores = 1 << 23;  // for all users whose items are ranked 
 
 // The weight of the predicted rating in the ranking: a rating that is better by one standard
 // deviation counts as much as this increase in the log probability that the item is chosen.
-// docs/models/ranking.md shows its effect.
 constexpr double kRatingWeight = 0.5;
 
 std::string unknown_name_text(const char* kind, const std::string& name) {

@@ -1,4 +1,4 @@
-// Maps the outcome of a job to the exit code of a process (docs/reference/endings.md).
+// Maps the outcome of a job to the exit code of a process (docs/reference/events.md).
 //
 // 0 means exactly one thing: the job has done all its work, and its model is finite and completely
 // saved. That can be trusted, because:

@@ -2,8 +2,7 @@
 // keeps each message until it is acknowledged, and resends it over a new connection.
 //
 // Messages are numbered from 1 and wrap around after 32 bits. Each also says "when I wrote this, I
-// had your messages up to `acked`". The tables rely on that: `acked` tells a node which of its own
-// updates the rows in a message already include.
+// had your messages up to `acked`".
 //
 // A state machine uses one of two interfaces:
 // - With send() and accept(), the StreamHead is at the start of the body.

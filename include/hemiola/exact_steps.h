@@ -24,7 +24,7 @@
 // result(). Every worker still goes through every step. All models become their mean at the end of
 // the loop of steps, and in every collective operation other than Run::sum().
 //
-// docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: like a
+// docs/protocols/exact-steps.md explains the protocols. Thread safety: like a
 // Run, an ExactSteps belongs to one thread.
 #pragma once
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pages_test
 import pytest
+import torch
 from conftest import ROOT
 from hemiola._runtime.exit import end_open_run
 
@@ -13,6 +14,17 @@ from hemiola._runtime.exit import end_open_run
 def test_the_page_runs(page):
     pages_test.test_the_page_runs(page)
     end_open_run()  # as the end of a script would
+
+
+@pytest.mark.parametrize("side, saved", [("-", "model.pt"), ("+", "model.safetensors")])
+def test_both_sides_of_the_diff_in_the_readme_train(side, saved):
+    diff = re.search(r"(?s)```diff\n(.*?)```", (ROOT / "README.md").read_text())[1]
+    x, model, criterion = torch.randn(512, 1), torch.nn.Linear(1, 1), torch.nn.MSELoss()
+    exec("\n".join(line[1:] for line in diff.splitlines() if line[:1] in (side, " ")),
+         {"torch": torch, "dataset": torch.utils.data.TensorDataset(x, 3 * x), "model": model,
+          "criterion": criterion, "optimizer": torch.optim.SGD(model.parameters(), lr=0.2)})
+    end_open_run()
+    assert criterion(model(x), 3 * x) < 1e-3 and Path(saved).exists()
 
 
 def test_the_scripts_for_getting_started_run_with_their_commands():

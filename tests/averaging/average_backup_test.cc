@@ -234,8 +234,8 @@ TEST(AverageBackup, Two_workers_wait_for_each_other) {
   EXPECT_EQ(watch.participation(0).missed + watch.participation(1).missed, 0u);
 }
 
-// Checks the goal in docs/protocols/backup.md, with ten workers on a random graph and some steps
-// that take six times as long. An iteration is a round.
+// Ten workers are on a random graph, and some steps take six times as long. An iteration is a
+// round.
 TEST(AverageBackup, An_iteration_takes_less_than_half_as_long_as_under_consensus) {
   double round_seconds[2] = {}, steps_per_second[2] = {};
   for (uint64_t seed = 1; seed <= 5; ++seed) {

@@ -77,7 +77,7 @@ TEST_P(AverageCodec, The_mean_is_preserved_despite_compression_and_lost_or_dupli
 }
 
 // When only some members of a group take part in a round, the error of a single run occasionally
-// rises (docs/protocols/groups.md). In that case the geometric mean over many seeds must fall.
+// rises. In that case the geometric mean over many seeds must fall.
 TEST_P(AverageCodec, Without_gradients_the_distance_from_the_mean_falls_with_more_rounds) {
   const uint32_t seeds = GetParam() == std::string("groups(4, 2)") ? 30 : 1;
   for (const char* codec : codecs_for(GetParam())) {

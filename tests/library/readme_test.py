@@ -1,9 +1,8 @@
-"""Runs the README's commands and its C++ program, as written, against the installed package.
+"""Runs the README's commands, as written, against the installed package.
 
-python/tests/pages_test.py runs its Python example, and tests/fresh_clone.sh runs its two scripts.
+python/tests/torch_pages_test.py runs its Python code, and tests/fresh_clone.sh its scripts.
 """
 
-import json
 import os
 import pathlib
 import re
@@ -36,21 +35,10 @@ def shell(hemiola):
 
 
 def test_every_block_of_commands_has_a_test_here():
-    assert len(code_blocks("bash")) == 2
+    assert len(code_blocks("bash")) == 1
 
 
 def test_a_built_in_model_is_trained_and_simulated(hemiola, shell):
     shell(code_blocks("bash")[0])
     assert hemiola.summary("runs/shop")["nodes"] == 4
     assert hemiola.summary("runs/train/sim")["nodes"] == 16
-
-
-def test_the_custom_training_loop_learns_on_one_node_and_on_four(hemiola, shell):
-    hemiola.write("fit.cc", code_blocks("cpp")[0])
-    hemiola.write("CMakeLists.txt", code_blocks("cmake")[0])
-    shell(code_blocks("bash")[1])
-    for run, nodes in [("runs/fit/1", 1), ("runs/fit/2", 4)]:
-        assert hemiola.summary(run)["nodes"] == nodes
-        last_epoch = (hemiola.folder / run / "metrics.jsonl").read_text().splitlines()[-1]
-        assert json.loads(last_epoch).get("loss", 0) < 1e-4
-        assert (hemiola.folder / run / "model/manifest.json").exists()

@@ -1,6 +1,6 @@
 // Chooses the KGE settings that the user has left on "auto", from the number of entities and the
 // density (triples per entity). A sparse graph needs strong regularisation, and a dense one more
-// negatives. docs/models/kge.md has the formulas and measurements.
+// negatives.
 //
 // A resumed run keeps the earlier values, so that a graph may grow without changing the dimension.
 #pragma once

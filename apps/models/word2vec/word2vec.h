@@ -39,7 +39,7 @@ struct Word2VecOptions {
   // are skipped at random. With 0, nothing is skipped.
   float subsample = 1e-4f;
   // The values of input rows begin within +- init_scale / dim. The original word2vec program uses
-  // 0.5, and gensim uses 1; docs/models/word2vec.md compares them.
+  // 0.5, and gensim uses 1.
   float init_scale = 4;
   float rate = 0.025f;              // the learning rate at the start
   float rate_end = 1e-4f;           // `rate` falls linearly to this share of itself over all epochs
