@@ -22,6 +22,9 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wno-missing-field-initializers
                     -Wno-restrict)  # GCC 12 sees overlaps in std::string that are none
 add_compile_options(-fno-semantic-interposition)
+# A library is one object file, so without these a program would contain all of it.
+add_compile_options(-ffunction-sections)
+add_link_options(LINKER:--gc-sections)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # With a larger heap the compiler collects its garbage less often.
   add_compile_options(--param=ggc-min-expand=400 --param=ggc-min-heapsize=500000)
