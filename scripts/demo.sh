@@ -16,14 +16,14 @@ if [ "${1:-}" = --pytorch ]; then
   scripts/wheel.sh demo
   # PyTorch's rounding depends on the number of threads.
   export PATH="$PWD/build/env/demo/bin:$PATH" OMP_NUM_THREADS=1
-  script="$PWD/examples/pytorch/transformer.py"
+  set -- "$PWD/examples/pytorch/transformer.py" --limit 2560 "$@"
   mkdir -p runs/pytorch-demo
   cd runs/pytorch-demo
   stage "2/3 train alone"
-  python "$script" "$@"
+  python "$@"
   mv transformer.safetensors alone.safetensors
   stage "3/3 train on three nodes: node 2 is four times slower, and node 1 is killed after 3 s"
-  hemiola run -n 3 --slow-node 2:4x --kill 1:3s python "$script" "$@"
+  hemiola run -n 3 --slow-node 2:4x --kill 1:3s python "$@"
   mv transformer.safetensors three-nodes.safetensors
   echo
   sha256sum alone.safetensors three-nodes.safetensors
