@@ -163,7 +163,7 @@ EXCEPTIONS = {
     "hemiola/table/access/call_poster.cc": "needs other nodes: tests/tables/table_survival_test.cc",
     "hemiola/table/access/rotated_access.cc":
         "needs other nodes: tests/tables/placement_sweep_test.cc",
-    "hemiola/table/access/row_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/access/cached_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/access/sharded_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/access/step_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/access/step_rows.cc": "needs other nodes: tests/tables/sweep_test.cc",

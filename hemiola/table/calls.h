@@ -106,7 +106,7 @@ struct TablePush {
 };
 
 // Done when the updates are in this node's copies and on their way to the owners. For backpressure,
-// it also waits while a table that is not strict has more than 24 MiB of pushes that are not safe.
+// it also waits while too many pushes are not safe (Services::has_backlog).
 struct PushCall : TableCall {
   PushCall() : TableCall(Operation::push) {}
 

@@ -6,8 +6,8 @@
 #include <array>
 
 #include "hemiola/error.h"
+#include "hemiola/table/access/cached_access.h"
 #include "hemiola/table/access/rotated_access.h"
-#include "hemiola/table/access/row_access.h"
 #include "hemiola/table/access/step_access.h"
 
 namespace hemiola {
@@ -34,7 +34,7 @@ Client::Client(TableSet& tables, WorkerPort& port)
     } else if (tables[id].policy.bypasses_cache()) {
       access_.push_back(std::make_unique<table::StepAccess>(tables, tables[id], *calls_, stats));
     } else {
-      access_.push_back(std::make_unique<table::RowAccess>(tables, tables[id], *calls_, stats));
+      access_.push_back(std::make_unique<table::CachedAccess>(tables, tables[id], *calls_, stats));
     }
   }
 }

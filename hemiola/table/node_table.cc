@@ -44,8 +44,7 @@ void NodeTable::apply(UpdateKind kind, OptimizerStep step, std::span<const Owned
       pairs[count] = {rows[i].values, updates + i * length};
       count += rows[i].values != nullptr;
     }
-    std::unique_lock guard(locks[lock], std::defer_lock);
-    if (latches->needed()) guard.lock();
+    const auto guard = lock_partition(rows[i - 1].partition);
     format.apply(kind, step, std::span(pairs).first(count));
   }
 }

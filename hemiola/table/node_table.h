@@ -54,6 +54,13 @@ struct NodeTable {
   static constexpr uint32_t kMaxLocks = 16;
   uint32_t lock_of(uint32_t partition) const { return partition * lock_count >> kPartitionBits; }
 
+  // A writer holds both of these. At most one of them locks anything.
+  [[nodiscard]] std::unique_lock<std::mutex> lock_partition(uint32_t partition) {
+    if (format.adds() || !latches->needed()) return {};
+    return std::unique_lock(locks[lock_of(partition)]);
+  }
+  Latches& row_latches() { return format.adds() ? *latches : no_latches; }
+
   const TableId id;
   const TableOptions& options;
   const RowFormat format;
@@ -70,6 +77,7 @@ struct NodeTable {
   std::vector<NodeId> owners;  // by partition: its current owner; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
   std::unique_ptr<Latches> latches;
+  Latches no_latches{false};
   uint32_t lock_count = 1;
   std::array<std::mutex, kMaxLocks> locks;
   // Whether workers bypass the event loop, because this node is the only one and has all rows. It

@@ -29,9 +29,9 @@ void Services::mark_used(size_t table) {
   if (!std::exchange(statuses_[table].is_used, true)) used_.push_back(table);
 }
 
-TableService* Services::operator[](size_t table) {
+TableService& Services::use(size_t table) {
   mark_used(table);
-  return services_[table].get();
+  return *services_[table];
 }
 
 std::span<const std::unique_ptr<TableService>> Services::use_all() {

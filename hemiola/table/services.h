@@ -20,7 +20,7 @@ class Services {
 
   size_t size() const { return services_.size(); }
   // These mark the services as used.
-  TableService* operator[](size_t table);
+  TableService& use(size_t table);
   std::span<const std::unique_ptr<TableService>> use_all();
   // For calls of const methods.
   std::span<const std::unique_ptr<TableService>> view() const { return services_; }

@@ -146,7 +146,7 @@ bool TableStateMachine::Parts::handle(table::ReceivedSection section) {
       if (++replicated_nodes_ == context_.place.nodes) context_.out->notify(RebalanceReady{});
       return true;
     default:
-      return services_[section.table.value]->handle(section);
+      return services_.use(section.table.value).handle(section);
   }
 }
 

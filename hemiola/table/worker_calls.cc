@@ -41,30 +41,30 @@ std::span<Intent> sort_by_table(std::span<Intent> intents) {
 
 void WorkerCalls::handle(TableCall& call) {
   for (const auto& request : std::exchange(call.requests, {}))
-    services_[request->table.value]->request(request);
+    services_.use(request->table.value).request(request);
   if (call.operation == Operation::fetch) {
     auto& fetch = static_cast<FetchCall&>(call);
-    services_[fetch.table.value]->fetch(fetch);
+    services_.use(fetch.table.value).fetch(fetch);
     for (FetchCall* const companion : fetch.companions) {
       companion->worker = call.worker;
       companion->clock = call.clock;
-      services_[companion->table.value]->fetch(*companion);
+      services_.use(companion->table.value).fetch(*companion);
     }
   } else if (call.operation == Operation::push) {
     for (TablePush& part : static_cast<PushCall&>(call).parts) {
-      if (!part.empty()) services_[part.table.value]->push(call, part);
+      if (!part.empty()) services_.use(part.table.value).push(call, part);
     }
   } else if (call.operation == Operation::intend) {
     for (auto intents = sort_by_table(static_cast<IntendCall&>(call).intents); !intents.empty();) {
       const size_t table = intents[0].table.value;
-      services_[table]->intend(call, take_intents(intents, table));
+      services_.use(table).intend(call, take_intents(intents, table));
     }
   } else if (call.operation == Operation::expire) {
     auto& expire = static_cast<ExpireCall&>(call);
-    services_[expire.table.value]->expire(expire);
+    services_.use(expire.table.value).expire(expire);
   } else if (call.operation == Operation::reserve) {
     auto& reserve = static_cast<ReserveCall&>(call);
-    services_[reserve.table.value]->reserve(reserve);
+    services_.use(reserve.table.value).reserve(reserve);
   } else {
     flush(static_cast<FlushCall&>(call));
   }
@@ -75,9 +75,9 @@ void WorkerCalls::flush(FlushCall& call) {
   services_.rebalance_caches();
   std::span<Intent> intents = sort_by_table(call.intents);
   for (size_t table = 0; table < services_.size(); ++table) {
-    services_[table]->flush(call, call.uses[table]);
+    services_.use(table).flush(call, call.uses[table]);
     if (call.operation == Operation::tick)
-      services_[table]->intend(call, take_intents(intents, table));
+      services_.use(table).intend(call, take_intents(intents, table));
   }
   if (call.operation == Operation::safe_point) {
     call.safe_point = context_.tables.has_backups ? safe_points_.add(call.wait) : 0;

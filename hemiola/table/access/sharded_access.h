@@ -1,4 +1,4 @@
-// What RowAccess and StepAccess have in common. The worker reads and updates its node's own rows
+// What CachedAccess and StepAccess have in common. The worker reads and updates its node's own rows
 // itself, so the workers of a node do this in parallel.
 #pragma once
 

@@ -65,8 +65,7 @@ void UpdateSender::push_through_cache(const RemoteUpdates& updates) {
   step_ = updates.step;
   expected_records_ = updates.keys.size();
   // Only the event loop changes the copies of a table with an optimizer.
-  Latches no_latches(false);
-  Latches& latches = format.adds() ? *table_.latches : no_latches;
+  Latches& latches = table_.row_latches();
   cache_.find(updates.keys, slots_);
   for (size_t i = 0; i < updates.keys.size(); ++i) {
     cache_.prefetch_ahead(slots_, i);

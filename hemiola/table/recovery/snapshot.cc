@@ -34,11 +34,9 @@ uint32_t write_snapshot(NodeTable& table, uint32_t number, std::optional<uint32_
   const size_t key_bytes = table.options.spec.sparse() ? sizeof(Key) : 0;
   std::byte* at = writer.skip(changed_rows * (sizeof(uint32_t) + form.bytes()) +
                               (partition.size() - known_rows) * (key_bytes + form.bytes()));
-  // These are the locks of NodeTable::apply(), so no row is copied in the middle of an update.
-  std::unique_lock lock(table.locks[table.lock_of(number)], std::defer_lock);
-  if (!table.format.adds()) lock.lock();
-  Latches no_latches(false);
-  Latches& latches = table.format.adds() ? *table.latches : no_latches;
+  // No row is copied in the middle of an update.
+  const auto lock = table.lock_partition(number);
+  Latches& latches = table.row_latches();
   RowPacker packer;
   const auto put_row = [&](uint32_t slot) {
     const LatchGuard latch(latches, partition.row(slot));

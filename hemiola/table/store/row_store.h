@@ -2,7 +2,7 @@
 //
 // Workers and the event loop use owned rows in parallel. A reader-writer lock protects the
 // partitions' structure. A look-up in a sparse table takes it once for a list of keys, and
-// exclusively only to create rows. Latches protect the values.
+// exclusively only to create rows. NodeTable::apply() locks the values.
 #pragma once
 
 #include <memory>

@@ -6,10 +6,10 @@
 
 namespace hemiola::table {
 
-class RowAccess final : public ShardedAccess {
+class CachedAccess final : public ShardedAccess {
  public:
-  RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
-  ~RowAccess() override;
+  CachedAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
+  ~CachedAccess() override;
 
   // Waits only if the table is strict and the job has several workers.
   void prepare_push(ReadTime time, std::span<const Key> keys,

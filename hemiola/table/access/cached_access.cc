@@ -1,4 +1,4 @@
-#include "hemiola/table/access/row_access.h"
+#include "hemiola/table/access/cached_access.h"
 
 #include <algorithm>
 #include <array>
@@ -6,22 +6,22 @@
 
 namespace hemiola::table {
 
-RowAccess::RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats)
+CachedAccess::CachedAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats)
     : ShardedAccess(tables, table, calls, stats),
       cache_(*table.caches[table.cache_of(calls.worker())]) {
   for (const NodeId owner : table.owners)
     in_place_.push_back(table.uses_own_rows_in_place() && owner == tables.place().self);
 }
 
-RowAccess::~RowAccess() { table_.leave_unreported(uses_.owned); }
+CachedAccess::~CachedAccess() { table_.leave_unreported(uses_.owned); }
 
-void RowAccess::find_own(std::span<const Key> keys, bool creates) {
+void CachedAccess::find_own(std::span<const Key> keys, bool creates) {
   own_.resize(keys.size());
   table_.store->find(keys, own_);
   if (creates && table_.uses_own_rows_in_place()) table_.store->create_missing(keys, own_);
 }
 
-void RowAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
+void CachedAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
   remote_keys_.resize(keys.size());
   remote_positions_.resize(keys.size());
   fetch_.leased_out.clear();
@@ -39,7 +39,7 @@ void RowAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
 }
 
 template <class Use>
-void RowAccess::find_copies(ReadTime time, Use&& use) {
+void CachedAccess::find_copies(ReadTime time, Use&& use) {
   fetch_.keys.clear();
   fetched_positions_.clear();
   if (remote_keys_.empty()) return;
@@ -61,7 +61,7 @@ void RowAccess::find_copies(ReadTime time, Use&& use) {
   }
 }
 
-void RowAccess::count_fetched(ReadTime time) {
+void CachedAccess::count_fetched(ReadTime time) {
   const size_t missing = missing_rows();
   stats_.missed_rows += missing;
   stats_.remote_rows += missing;
@@ -72,7 +72,7 @@ void RowAccess::count_fetched(ReadTime time) {
   }
 }
 
-bool RowAccess::begin_round(const Round& round) {
+bool CachedAccess::begin_round(const Round& round) {
   fetch_.leased_out.clear();
   if (round.is_last && table_.policy.leases() && !table_.is_local) {
     const std::span<const Key> keys = round.batch->own_keys();
@@ -90,7 +90,7 @@ bool RowAccess::begin_round(const Round& round) {
   return missing_rows() > 0;
 }
 
-void RowAccess::end_round(const Round& round) {
+void CachedAccess::end_round(const Round& round) {
   if (missing_rows() == 0) return;
   count_fetched(round.time);
   const auto copy = vec().copy;
@@ -101,8 +101,8 @@ void RowAccess::end_round(const Round& round) {
   }
 }
 
-void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
-                     std::span<float*> out) {
+void CachedAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
+                        std::span<float*> out) {
   find_own(keys, true);
   list_remote_keys(time, keys);
   std::vector<uint32_t>& pinned = access == Access::write ? uses_.written : uses_.read;
@@ -130,8 +130,8 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
   }
 }
 
-void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys,
-                             std::span<const float> updates) {
+void CachedAccess::prepare_push(ReadTime time, std::span<const Key> keys,
+                                std::span<const float> updates) {
   ShardedAccess::prepare_push(time, keys, updates);
   // A strict table's owner holds pushes back, so the worker needs a copy to see its own.
   if (table_.uses_own_rows_in_place()) return;
@@ -139,7 +139,7 @@ void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys,
   rows(time, pushed_->keys, Access::read, pointers_);
 }
 
-void RowAccess::is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
+void CachedAccess::is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
   // Under `replicate`, a row stays in the cache from its first use, so a sampler may draw any row.
   if (table_.is_local || (table_.policy.replicates_all() && table_.policy.fits())) {
     std::fill_n(out.begin(), keys.size(), uint8_t{1});
@@ -158,7 +158,7 @@ void RowAccess::is_available(ReadTime time, std::span<const Key> keys, std::span
   }
 }
 
-std::vector<Key> RowAccess::announce(std::span<const Key> keys, Clock) {
+std::vector<Key> CachedAccess::announce(std::span<const Key> keys, Clock) {
   const KeyBatch& batch = batch_of(keys);
   // Where other nodes may lease this node's rows, the event loop needs intents for those too.
   const auto announced = table_.policy.follows_intents() ? batch.keys : batch.remote_keys();
