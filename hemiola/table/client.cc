@@ -184,7 +184,7 @@ void Client::intend(std::span<const Use> uses, Clock first, Clock last) {
   for (const auto& [table, keys] : uses) {
     table::TableAccess& rows = access(table, keys);
     if (tables_[table].is_local || last <= clock_ || keys.empty()) continue;
-    intents_.push_back({table, first, last, rows.announce(keys, std::max(first, clock_))});
+    intents_.push_back({table, first, last, rows.announce(keys, std::max(first, clock_), last)});
     if (intents_.back().keys.empty()) intents_.pop_back();
     if (is_urgent) rows.request_announced(read_time(table));
   }

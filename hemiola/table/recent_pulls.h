@@ -22,7 +22,8 @@ struct PulledKeys {
 
 class RecentPulls {
  public:
-  explicit RecentPulls(uint32_t nodes) : max_keys_(kMaxKeysOfAllNodes / nodes) {}
+  RecentPulls(uint32_t nodes, uint32_t tables)
+      : max_keys_(kMaxKeysOfNode / std::max(tables, 4U) / nodes) {}
 
   void add(std::shared_ptr<PulledKeys> pull) {
     keys_ += pull->keys.size();
@@ -39,8 +40,8 @@ class RecentPulls {
   }
 
  private:
-  // An owner needs 32 bytes for each key.
-  static constexpr size_t kMaxKeysOfAllNodes = size_t{1} << 18, kMaxPulls = 32;
+  // An owner needs 32 bytes for each key, and no table gets more than a quarter.
+  static constexpr size_t kMaxKeysOfNode = size_t{1} << 20, kMaxPulls = 32;
   using Pulls = std::vector<std::shared_ptr<PulledKeys>>;
 
   std::shared_ptr<PulledKeys> take(Pulls::iterator at) {

@@ -31,7 +31,7 @@ RowService::RowService(Context& context, NodeTable& table)
       wanted_(table.policy, table.options.placement,
               table.policy.fits() ? SIZE_MAX : table.cache_capacity),
       links_(context, table),
-      pulls_(context.place.participants(), RecentPulls(context.place.nodes)),
+      pulls_(context.place.participants(), RecentPulls(context.place.nodes, context.tables.size())),
       applier_(context, table, pulls_,
                [this](auto rows, NodeId author) { note_changes(rows, author); }),
       server_(context, table, wanted_, applier_.applied(), pulls_),

@@ -158,7 +158,7 @@ void CachedAccess::is_available(ReadTime time, std::span<const Key> keys, std::s
   }
 }
 
-std::vector<Key> CachedAccess::announce(std::span<const Key> keys, Clock) {
+std::vector<Key> CachedAccess::announce(std::span<const Key> keys, Clock, Clock) {
   const KeyBatch& batch = batch_of(keys);
   // Where other nodes may lease this node's rows, the event loop needs intents for those too.
   const auto announced = table_.policy.follows_intents() ? batch.keys : batch.remote_keys();

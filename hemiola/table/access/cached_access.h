@@ -18,7 +18,7 @@ class CachedAccess final : public ShardedAccess {
             std::span<float*> out) override;
   // If the node replicates all rows and has room for them, every row counts as available.
   void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
-  std::vector<Key> announce(std::span<const Key> keys, Clock first) override;
+  std::vector<Key> announce(std::span<const Key> keys, Clock first, Clock last) override;
   void release_rows(RowUses& uses) override { std::swap(uses, uses_); }
   bool holds_rows() const override {
     return !uses_.owned.empty() || !uses_.written.empty() || !uses_.read.empty();

@@ -51,7 +51,7 @@ void RotatedAccess::is_available(ReadTime, std::span<const Key> keys, std::span<
   for (size_t i = 0; i < keys.size(); ++i) out[i] = table_.rotated->all[keys[i].value].owned;
 }
 
-std::vector<Key> RotatedAccess::announce(std::span<const Key> keys, Clock) {
+std::vector<Key> RotatedAccess::announce(std::span<const Key> keys, Clock, Clock) {
   const KeyBatch& batch = batch_of(keys);
   return {batch.keys.begin(), batch.keys.end()};
 }

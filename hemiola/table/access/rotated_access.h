@@ -21,7 +21,7 @@ class RotatedAccess final : public TableAccess {
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
-  std::vector<Key> announce(std::span<const Key> keys, Clock first) override;
+  std::vector<Key> announce(std::span<const Key> keys, Clock first, Clock last) override;
   void release_rows(RowUses&) override { holds_rows_ = false; }
   bool holds_rows() const override { return holds_rows_; }
 

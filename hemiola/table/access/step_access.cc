@@ -28,23 +28,30 @@ StepRows& StepAccess::step_at(Clock clock, ReadTime time, size_t expected_rows) 
   return *step;
 }
 
-bool StepAccess::request(Clock clock, NodeId owner, std::span<const Key> keys) {
+bool StepAccess::has_room_for(size_t rows) const {
+  return tables_.step_bytes.used + StepRows::bytes_of(rows, table_) <= tables_.step_bytes.budget;
+}
+
+void StepAccess::drop_overgrown_steps() {
+  if (has_room_for(0) || !pinned_.empty()) return;
+  std::erase_if(steps_, [](const auto& step) { return step.second->is_overgrown(); });
+}
+
+void StepAccess::request(Clock clock, NodeId owner, std::span<const Key> keys) {
   auto step = steps_.find(clock);
   const auto request = step->second->add(owner, keys, slots_);
-  if (!request) return false;
+  if (!request) return;
   calls_.add_request(request);
   stats_.bytes_out += request->keys.size() * table_.format.key_bytes();
-  if (is_over_budget()) steps_.erase(std::next(step), steps_.end());  // instead of renewing them
   while (++step != steps_.end() && table_.options.sabotage != Sabotage::renewal_skipped) {
     if (auto renewed = step->second->renew(owner, request->keys))
       calls_.add_request(std::move(renewed));
   }
-  return true;
 }
 
-std::vector<Key> StepAccess::announce(std::span<const Key> keys, Clock first) {
+std::vector<Key> StepAccess::announce(std::span<const Key> keys, Clock first, Clock last) {
   for (const KeyBatch::Part& part : batch_of(keys).remote)
-    announced_[first].push_back({part.owner, {part.keys.begin(), part.keys.end()}});
+    announced_[first].push_back({last, part.owner, {part.keys.begin(), part.keys.end()}});
   return {};
 }
 
@@ -53,16 +60,22 @@ void StepAccess::request_announced(ReadTime time) {
   announced_.erase(announced_.begin(), announced_.lower_bound(time.clock));
   const Clock last = time.clock + std::min(table_.policy.longest_lead(), kLongestLead);
   while (!announced_.empty() && announced_.begin()->first <= last) {
-    // Later steps may find room after a tick. This step and the next get what fits now.
-    if (is_over_budget() && announced_.begin()->first > time.clock + 1) return;
-    const auto due = announced_.extract(announced_.begin());
+    auto& [clock, parts] = *announced_.begin();
     size_t rows = 0;
-    for (const Announced& part : due.mapped()) rows += part.keys.size();
-    step_at(due.key(), time, rows);
-    for (const Announced& part : due.mapped()) {
+    for (const Announced& part : parts) rows += part.keys.size();
+    // A later step waits until all of it fits, because the rest would have to be requested after
+    // the following steps, and be renewed for them.
+    if (clock > time.clock && !steps_.contains(clock) && !has_room_for(rows)) return;
+    StepRows& step = step_at(clock, time, has_room_for(rows) ? rows : 0);
+    for (Announced& part : parts) {
       slots_.clear();
-      if (!is_over_budget()) request(due.key(), part.owner, part.keys);
+      if (has_room_for(part.keys.size())) {
+        request(clock, part.owner, part.keys);
+        step.note_announced();
+      }
+      if (part.last > clock + 1) announced_[clock + 1].push_back(std::move(part));
     }
+    announced_.erase(announced_.begin());
   }
 }
 
@@ -71,9 +84,7 @@ bool StepAccess::begin_round(const Round& round) {
   drop_stale_steps(round.time);
   StepRows& step = step_at(round.time.clock, round.time, round.keys.size());
   slots_.clear();
-  has_grown_ = false;
-  for (const KeyBatch::Part& part : round.parts)
-    has_grown_ |= request(round.time.clock, part.owner, part.keys);
+  for (const KeyBatch::Part& part : round.parts) request(round.time.clock, part.owner, part.keys);
   fetch_.awaited = step.unanswered();
   if (fetch_.awaited.empty()) return false;
   fetch_.keys.clear();
@@ -86,7 +97,6 @@ bool StepAccess::begin_round(const Round& round) {
 
 std::shared_ptr<StepRows> StepAccess::take_round(ReadTime time) {
   std::shared_ptr<StepRows> step = steps_.at(time.clock);
-  if (has_grown_ && is_over_budget()) steps_.erase(time.clock);
   step->replay_pushes();
   stats_.remote_rows += slots_.size();
   for (size_t first = 0, end = 0; first < slots_.size(); first = end) {
@@ -103,6 +113,7 @@ void StepAccess::end_round(const Round& round) {
   copies_.resize(slots_.size());
   for (size_t i = 0; i < slots_.size(); ++i) copies_[i] = {round.out[i], (*step)[slots_[i]].values};
   copy_rows(copies_, round.out.columns);
+  drop_overgrown_steps();
 }
 
 void StepAccess::rows(ReadTime time, std::span<const Key> keys, Access, std::span<float*> out) {
@@ -118,6 +129,11 @@ void StepAccess::rows(ReadTime time, std::span<const Key> keys, Access, std::spa
     out[i] = place < own.size() ? own[place].values
                                 : (*pinned_.back())[slots_[place - own.size()]].values;
   }
+}
+
+void StepAccess::release_rows(RowUses&) {
+  pinned_.clear();
+  drop_overgrown_steps();
 }
 
 void StepAccess::push(OptimizerStep step, TablePush* report) {

@@ -1,5 +1,5 @@
 // A worker's access to a table that bypasses the cache (CachePolicy::bypasses_cache). It keeps the
-// remote rows of the current step and of the announced ones, and drops each step's rows at once.
+// remote rows of the current step and of the announced ones, and drops each step's rows together.
 //
 // Reads never go back in time, because a row's request for a later step always follows that for an
 // earlier one, and needs no earlier clock. The owner therefore answers it later.
@@ -21,13 +21,14 @@ class StepAccess final : public ShardedAccess {
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
-  std::vector<Key> announce(std::span<const Key> keys, Clock first) override;
+  std::vector<Key> announce(std::span<const Key> keys, Clock first, Clock last) override;
   void request_announced(ReadTime time) override;
-  void release_rows(RowUses&) override { pinned_.clear(); }
+  void release_rows(RowUses&) override;
   bool holds_rows() const override { return !pinned_.empty(); }
 
  private:
   struct Announced {
+    Clock last;
     NodeId owner;
     std::vector<Key> keys;
   };
@@ -38,15 +39,16 @@ class StepAccess final : public ShardedAccess {
   std::shared_ptr<StepRows> take_round(ReadTime time);
   void drop_stale_steps(ReadTime time);
   StepRows& step_at(Clock clock, ReadTime time, size_t expected_rows);
-  // Appends to `slots_`. Returns whether any of the rows were missing.
-  bool request(Clock clock, NodeId owner, std::span<const Key> keys);
-  bool is_over_budget() const { return tables_.step_bytes.used > tables_.step_bytes.budget; }
+  // Appends to `slots_`.
+  void request(Clock clock, NodeId owner, std::span<const Key> keys);
+  bool has_room_for(size_t rows) const;
+  // Without this, a program that never ends its step would collect the whole table.
+  void drop_overgrown_steps();
 
   std::map<Clock, std::vector<Announced>> announced_;  // and not yet requested
   std::map<Clock, std::shared_ptr<StepRows>> steps_;
   std::vector<std::shared_ptr<StepRows>> pinned_;  // the worker has pointers into these
   std::vector<uint32_t> slots_;                    // of the keys of the round
-  bool has_grown_ = false;                         // the round has requested rows
   std::vector<RowPair> copies_;                    // scratch space
 };
 

@@ -10,6 +10,10 @@ constexpr size_t kMaxPushesPerRow = 32;
 
 }  // namespace
 
+size_t StepRows::bytes_of(size_t rows, const NodeTable& table) {
+  return rows * (table.format.float_form().bytes() + kBookkeepingBytesPerRow);
+}
+
 std::shared_ptr<RowRequest> StepRows::add(NodeId owner, std::span<const Key> keys,
                                           std::vector<uint32_t>& slots) {
   std::vector<Key> missing;
@@ -47,9 +51,7 @@ std::shared_ptr<RowRequest> StepRows::make_request(NodeId owner, std::vector<Key
   auto* const values = reinterpret_cast<float*>(request.rows.data());
   for (size_t i = 0; i < count; ++i) rows_.push_back({values + i * length, &request});
   unanswered_.push_back(&request);
-  const size_t bytes = request.rows.size() + count * kBookkeepingBytesPerRow;
-  bytes_ += bytes;
-  bytes_in_use_ += bytes;
+  bytes_in_use_ += bytes_of(count, table_);
   return requests_.back();
 }
 
@@ -61,6 +63,8 @@ const std::vector<const RowRequest*>& StepRows::unanswered() {
 bool StepRows::note_pushes(std::span<const std::shared_ptr<RemoteUpdates>> pushes) {
   pushes_.insert(pushes_.end(), pushes.begin(), pushes.end());
   for (const auto& push : pushes) pushed_rows_ += push->keys.size();
+  // Replaying frees their memory, but is wasted on the push with which a step usually ends.
+  if (pushed_rows_ > 2 * rows_.size() && unanswered().empty()) replay_pushes();
   return pushed_rows_ <= kMaxPushesPerRow * rows_.size();
 }
 

@@ -17,9 +17,14 @@ class StepRows {
   // The rows' memory counts towards `bytes_in_use` until they are destroyed.
   StepRows(const NodeTable& table, Clock needed, std::atomic<size_t>& bytes_in_use)
       : table_(table), needed_(needed), bytes_in_use_(bytes_in_use) {}
-  ~StepRows() { bytes_in_use_ -= bytes_; }
+  ~StepRows() { bytes_in_use_ -= bytes_of(rows_.size(), table_); }
   StepRows(const StepRows&) = delete;
   StepRows& operator=(const StepRows&) = delete;
+
+  static size_t bytes_of(size_t rows, const NodeTable& table);
+  // A step is *overgrown* if it has grown by a quarter since its last announcement.
+  void note_announced() { announced_rows_ = rows_.size(); }
+  bool is_overgrown() const { return 4 * rows_.size() > 5 * announced_rows_; }
 
   Clock needed() const { return needed_; }
   void reserve(size_t rows) { index_.reserve(rows), rows_.reserve(rows); }
@@ -46,7 +51,7 @@ class StepRows {
   const NodeTable& table_;
   const Clock needed_;
   std::atomic<size_t>& bytes_in_use_;
-  size_t bytes_ = 0;
+  size_t announced_rows_ = 0;
   KeyIndex index_;         // of slots
   std::vector<Row> rows_;  // by slot
   std::vector<std::shared_ptr<RowRequest>> requests_;

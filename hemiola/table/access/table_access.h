@@ -34,9 +34,9 @@ class TableAccess {
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
   virtual void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) = 0;
-  // Notes an intent that begins at `first`, and returns those of its keys that the event loop has
-  // to know about.
-  virtual std::vector<Key> announce(std::span<const Key> keys, Clock first) = 0;
+  // Notes an intent for the clocks [first, last), and returns those of its keys that the event loop
+  // has to know about.
+  virtual std::vector<Key> announce(std::span<const Key> keys, Clock first, Clock last) = 0;
   // Called before intents are posted, and so in each tick.
   virtual void request_announced(ReadTime) {}
   // Ends the use of the pointers from rows(), and lists these rows in `uses`, which must be empty.

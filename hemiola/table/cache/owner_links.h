@@ -15,7 +15,7 @@ class OwnerLinks {
   OwnerLinks(Context& context, NodeTable& table)
       : context_(context),
         table_(table),
-        recent_(context.place.nodes, RecentPulls(context.place.nodes)) {}
+        recent_(context.place.nodes, RecentPulls(context.place.nodes, context.tables.size())) {}
 
   // Chooses `head.request`, and returns it.
   uint32_t send_pull(NodeId owner, PullHead head, std::vector<Key> keys);
