@@ -3,7 +3,7 @@
 
 usage: bench/scaling/weak_scaling.py [--build DIR] [--nodes N ...] [--jobs JOB ...] [--no-picture]
 
-It prints the tables of docs/reference/scaling.md, and draws docs/img/weak_scaling.svg. The
+It prints the tables of docs/reference/results.md, and draws docs/img/weak_scaling.svg. The
 efficiency is the throughput per node, relative to that of the smallest job. weak_scaling_job.cc
 describes all jobs except those of `mf`.
 The exit code is 1 if a figure has missed its target.
