@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Does every scheme reach the quality of one node? Trains the same jobs under each scheme on 1 and
-4 nodes and prints the table of docs/reference/results.md.
+4 nodes and prints a table.
 
     bench/scaling/schemes.py [--data ../shared/data] [--job NAME]
 """

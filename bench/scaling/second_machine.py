@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Does a second machine help? Trains each model on 1, 2 and 4 real nodes and on 4, 16 and 64
-simulated ones, and prints the table of docs/reference/results.md.
+simulated ones, and prints a table.
 
     bench/scaling/second_machine.py [--only mf,kge] [--runs 5]
     bench/scaling/second_machine.py --two      only 1 and 2 nodes
