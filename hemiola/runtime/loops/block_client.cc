@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "hemiola/cluster/block_scheduler.h"
+
 namespace hemiola::runtime {
 namespace {
 
@@ -50,6 +52,12 @@ void BlockClient::open(Pass pass, FinishedBlocks& finished) {
   pass_ = std::move(pass);
   finished_ = &finished;
   last_answer_ = 1;
+  // The blocks of another loop say nothing about the length of these.
+  if (const uint64_t plan = hash_of(*pass_.plan); pass_.batches && plan != adapted_plan_) {
+    adapted_plan_ = plan;
+    batch_ = 1;
+    blocks_are_short_ = false;
+  }
   if (!pass_.plan->workers_reserve_columns) return;
   first_column_group_ =
       std::ranges::min(pass_.plan->blocks, {}, &BlockSpec::column_group).column_group;

@@ -107,6 +107,7 @@ class BlockClient {
   uint32_t first_column_group_ = 0;  // the lowest column number in the plan
   bool blocks_are_short_ = false;    // if true, requests are sent in advance
   uint32_t batch_ = 1;               // how many blocks a request asks for
+  uint64_t adapted_plan_ = 0;        // the hash of the plan for which these two hold
   bool was_refused_ = false;
 };
 

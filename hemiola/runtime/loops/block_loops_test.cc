@@ -59,6 +59,21 @@ TEST(BlockLoops, Without_shuffle_a_block_overtakes_only_those_that_other_workers
   });
 }
 
+TEST(BlockLoops, Long_blocks_are_assigned_one_by_one_even_after_a_loop_of_short_ones) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 3, .workers = 1});
+  config.simulation.ns_per_example = 1e4;
+  BlockOrder order;
+  simulate(config, [&](Run& run) {
+    constexpr size_t kLong = 10'000;
+    const Table table = run.table("t", {.rows = 8});
+    for (const Examples block : run.blocks(1, 1)) table.push({block.front()}, {1});
+    for (const Examples block : run.blocks(BlockOrder::kBlocks * kLong, kLong, {.shuffle = false}))
+      order.begun.push_back(block.front() / kLong);
+  });
+  EXPECT_LE(order.most_overtaken(), 3U);
+}
+
 TEST(BlockLoops, Without_shuffle_a_resumed_loop_continues_with_the_next_block) {
   const test::TempFolder folder;
   BlockOrder order;

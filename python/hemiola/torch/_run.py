@@ -48,8 +48,8 @@ class Run(_run.Run, abc.ABC):
             micro_batch_size: the examples that a node computes at once. The scheme "exact" needs
                 it. Under the others the default is a node's whole share of a batch.
             shuffle: whether each pass has a new random order. It has by default, unless a sampler
-                or a stream decides the order. A model with embeddings does not get the batches in
-                order even without it.
+                or a stream decides the order. With embeddings, the nodes train neighbouring
+                blocks of up to eight batches at the same time.
             sampler: yields the indices of a pass, for the whole job.
             batch_sampler: yields the indices of each step, in place of `batch_size`.
             steps: makes each loop this many steps long. It continues in the data where the last
