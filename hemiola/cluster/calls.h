@@ -67,6 +67,7 @@ struct NextBlock : ClusterCall {
   std::vector<uint32_t> blocks;  // out
   // Out: blocks are left, but the job is shutting down or pausing.
   bool blocks_withheld = false;
+  bool node_is_leaving = false;  // out: this node has asked to leave a job that continues
 };
 
 // Sums `values` over all workers of the job. The order of the additions depends only on the

@@ -328,6 +328,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
         calls_.pause_fixed_blocks(next.pass, out);
       return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
     }
+    next.node_is_leaving = leave_request_ && !leave_request_->whole_job;
     calls_.request_blocks(next, now, out);
     if (!coordinates()) return;
     if (next.requests_pause) coordinator_->pause();

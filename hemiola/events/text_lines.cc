@@ -69,7 +69,7 @@ std::string survived_line(const Summary& s) {
   add(h.left, "left");
   add(h.joined, "joined");
   text += " reconfigured in " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
-          " at most; " + counted(h.blocks_reassigned, "block") + " redone";
+          " at most; " + counted(h.blocks_reassigned, "block") + " reassigned";
   if (s.replicas_lost() > 0) {
     text += "; updates that the lost nodes had not averaged are lost (" +
             counted(s.replicas_lost(), "replica") + ")";

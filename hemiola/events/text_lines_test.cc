@@ -76,7 +76,7 @@ TEST(TextLines, The_result_of_a_run_that_lost_nodes_shows_the_cost_of_the_failur
   h = {.changes = 3, .lost = 2, .left = 0, .joined = 2, .paused = 0.5, .longest_pause = 0.25};
   h.blocks_reassigned = 1;
   EXPECT_NE(result_lines(s, "x").find("\nnodes:   2 lost, 2 joined, reconfigured in 500 ms, "
-                                      "250 ms at most; 1 block redone; no row lost\n"),
+                                      "250 ms at most; 1 block reassigned; no row lost\n"),
             std::string::npos)
       << result_lines(s, "x");
   h.rows = {12'300, 40, 1};
@@ -87,7 +87,7 @@ TEST(TextLines, The_result_of_a_run_that_lost_nodes_shows_the_cost_of_the_failur
       << result_lines(s, "x");
   s.epochs.back().spread = 0;
   EXPECT_NE(result_lines(s, "x").find(
-                "redone; updates that the lost nodes had not averaged are lost (2 replicas)\n"),
+                "reassigned; updates that the lost nodes had not averaged are lost (2 replicas)\n"),
             std::string::npos)
       << result_lines(s, "x");
 }

@@ -92,6 +92,7 @@ void BlockClient::receive() {
   idle_ = idle_ + (port_.now() - start);
   finished_->erase(finished_->begin(), finished_->begin() + static_cast<ptrdiff_t>(reported_));
   was_refused_ = was_refused_ || call_.blocks_withheld;
+  node_is_leaving_ = call_.node_is_leaving;
   last_answer_ = call_.blocks.size();
   for (const uint32_t block : std::exchange(call_.blocks, {})) {
     if (held_pass != pass_.number || !held.contains(block)) queue_.push_back(block);
@@ -123,6 +124,8 @@ std::optional<Work> BlockClient::next_in_order() {
     if (!in_flight_) request();
     receive();
   }
+  // The others would repeat the blocks that still wait for their backups when this node leaves.
+  if (node_is_leaving_) report_durably();
   if (!repeats.empty()) {
     queue_.push_front(repeats.front());
     repeats.pop_front();

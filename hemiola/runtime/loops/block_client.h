@@ -109,6 +109,7 @@ class BlockClient {
   uint32_t batch_ = 1;               // how many blocks a request asks for
   uint64_t adapted_plan_ = 0;        // the hash of the plan for which these two hold
   bool was_refused_ = false;
+  bool node_is_leaving_ = false;
 };
 
 }  // namespace hemiola::runtime
