@@ -73,6 +73,10 @@ endfunction()
 # faster.
 function(hemiola_rarely_runs name)
   target_compile_options(hemiola_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+  # Newer GCCs reject a header that was precompiled for another level.
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+    set_target_properties(hemiola_${name} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
 endfunction()
 
 find_package(Threads REQUIRED)

@@ -31,7 +31,9 @@ class RowService final : public TableService {
   void poll() override;
   void advance(Clock complete, bool at_barrier) override;
 
-  void request(std::shared_ptr<RowRequest> request) override { links_.request(std::move(request)); }
+  void send_request(std::shared_ptr<RowRequest> request) override {
+    links_.request(std::move(request));
+  }
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::span<Intent> intents) override;

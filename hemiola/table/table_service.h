@@ -51,7 +51,7 @@ class TableService {
   virtual void intend(const TableCall& call, std::span<Intent> intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
   // Only for tables that bypass the cache.
-  virtual void request(std::shared_ptr<RowRequest>) {}
+  virtual void send_request(std::shared_ptr<RowRequest>) {}
   // Only for sparse tables.
   virtual void expire(ExpireCall&) {}
   // Only for rotated tables.

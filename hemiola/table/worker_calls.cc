@@ -41,7 +41,7 @@ std::span<Intent> sort_by_table(std::span<Intent> intents) {
 
 void WorkerCalls::handle(TableCall& call) {
   for (const auto& request : std::exchange(call.requests, {}))
-    services_.use(request->table.value).request(request);
+    services_.use(request->table.value).send_request(request);
   if (call.operation == Operation::fetch) {
     auto& fetch = static_cast<FetchCall&>(call);
     services_.use(fetch.table.value).fetch(fetch);
