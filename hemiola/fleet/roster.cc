@@ -1,6 +1,7 @@
 #include "hemiola/fleet/roster.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <signal.h>
 
 #include <algorithm>

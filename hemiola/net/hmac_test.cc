@@ -1,6 +1,7 @@
 #include "hemiola/net/hmac.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 namespace hemiola::net {
