@@ -4,8 +4,12 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <deque>
+#include <numeric>
 
+#include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/sim/world.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -64,7 +68,7 @@ TEST(BlockLoops, Long_blocks_are_assigned_one_by_one_even_after_a_loop_of_short_
   Config config = in_folder(folder, {.nodes = 3, .workers = 1});
   config.simulation.ns_per_example = 1e4;
   BlockOrder order;
-  simulate(config, [&](Run& run) {
+  simulate(config, [&](hemiola::Run& run) {
     constexpr size_t kLong = 10'000;
     const Table table = run.table("t", {.rows = 8});
     for (const Examples block : run.blocks(1, 1)) table.push({block.front()}, {1});
@@ -72,6 +76,36 @@ TEST(BlockLoops, Long_blocks_are_assigned_one_by_one_even_after_a_loop_of_short_
       order.begun.push_back(block.front() / kLong);
   });
   EXPECT_LE(order.most_overtaken(), 3U);
+}
+
+TEST(BlockLoops, A_leaving_node_reports_its_finished_blocks_although_backups_are_rare) {
+  constexpr size_t kBlocks = 200, kRows = 2000, kDim = 64;
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 3, .workers = 1, .saves_model = false});
+  config.simulation = {.ns_per_example = 15e6};
+  const NodeSetup setup = setup_of(config);
+  std::deque<SimulatedNode> nodes;
+  sim::World world({.membership_store = true});
+  size_t begun = 0;
+  const auto program = [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.dim = kDim, .optimizer = sgd(1)});
+    std::vector<uint64_t> keys(kRows);
+    for (const Examples block : run.blocks(kBlocks, 1)) {
+      if (++begun == kBlocks / 2) world.inject(sim::leave(world.now(), NodeId{1}));
+      std::iota(keys.begin(), keys.end(), block.front() % 30 * kRows);
+      table.push(keys, std::vector<float>(kRows * kDim, 1));
+    }
+  };
+  for (NodeId id{0}; id.value < 3; ++id.value) {
+    SimulatedNode& node = nodes.emplace_back(
+        setup, program,
+        SimulatedNode::Options{.cluster = simulated_cluster(setup.engine(), id, id.value + 1),
+                               .attachment = {.flags = setup.flags}});
+    world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
+  }
+  ASSERT_TRUE(world.run().finished);
+  EXPECT_GE(begun, kBlocks);
+  EXPECT_LE(begun, kBlocks + 1);
 }
 
 TEST(BlockLoops, Without_shuffle_a_resumed_loop_continues_with_the_next_block) {
