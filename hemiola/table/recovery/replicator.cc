@@ -14,6 +14,8 @@ constexpr uint64_t kSweepsInFlight = 2;
 // bounds the work that a failure repeats.
 constexpr size_t kIntervalsPerLargeTable = 256;
 constexpr size_t kMostIntervalsBetweenSweeps = 50;
+// Delaying a smaller sweep would save little, and only lengthen the senders' logs.
+constexpr size_t kLeastBytesPerInterval = 2048;
 
 // Repairs get a smaller window, so that they never keep a sweep from being sent. The window is at
 // most a quarter of `large_bytes`, so repairing a large table takes several round trips, even in
@@ -97,9 +99,10 @@ Duration Replicator::time_between_sweeps() const {
   const TableOptions& options = table_.options;
   // Nothing else limits the logs of a strict table.
   if (!requested_pushes_.empty() || options.staleness.strict) return options.sync_interval;
+  const size_t per_interval =
+      std::max(options.large_bytes / kIntervalsPerLargeTable, kLeastBytesPerInterval);
   const size_t intervals =
-      std::clamp<size_t>(swept_bytes_ * kIntervalsPerLargeTable / (options.large_bytes + 1), 1,
-                         kMostIntervalsBetweenSweeps);
+      std::clamp<size_t>(swept_bytes_ / per_interval, 1, kMostIntervalsBetweenSweeps);
   return Duration{options.sync_interval.ns * static_cast<int64_t>(intervals)};
 }
 
