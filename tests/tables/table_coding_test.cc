@@ -196,8 +196,9 @@ TEST_P(TableCoding, Discarding_the_rounding_error_of_updates_is_detected) {
 }
 
 // The bytes that a job with rows of 128 floats sends.
-double bytes_sent_with(const Setting& setting, const char* coding) {
+double bytes_sent_with(const Setting& setting, const char* coding, uint64_t seed) {
   CodingWorkload job = random_workload(5, setting, coding);
+  job.seed = seed;
   job.nodes = 3;
   job.workers_per_node = 1;
   job.rows = 60;
@@ -208,10 +209,17 @@ double bytes_sent_with(const Setting& setting, const char* coding) {
   job.fetches_in_one_call = true;
   job.push_chance = 0;
   sim::WorldOptions world;
-  world.seed = 5;
+  world.seed = seed;
   const CodingResult result = run(job, std::move(world));
   EXPECT_EQ(result.outcome.violation, "");
   return static_cast<double>(result.outcome.bytes_sent);
+}
+
+// Which rows move depends on timing, and in a single run that can outweigh two bits per value.
+double bytes_sent_with(const Setting& setting, const char* coding) {
+  double bytes = 0;
+  for (uint64_t seed = 1; seed <= 16; ++seed) bytes += bytes_sent_with(setting, coding, seed);
+  return bytes;
 }
 
 TEST_P(TableCoding, Stronger_compression_sends_fewer_bytes) {
