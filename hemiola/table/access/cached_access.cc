@@ -5,6 +5,15 @@
 #include <numeric>
 
 namespace hemiola::table {
+namespace {
+
+void list_leased_out(std::span<const Key> keys, std::span<const OwnedRow> rows, FetchCall& fetch) {
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (rows[i].flags && rows[i].has(OwnedRow::kLeased)) fetch.leased_out.push_back(keys[i]);
+  }
+}
+
+}  // namespace
 
 CachedAccess::CachedAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats)
     : ShardedAccess(tables, table, calls, stats),
@@ -32,9 +41,7 @@ void CachedAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
     remote += is_in_place(own_[i].partition) ? 0 : 1;
   }
   remote_keys_.resize(remote);
-  for (size_t i = 0; i < keys.size() && table_.policy.leases(); ++i) {
-    if (own_[i].flags && own_[i].has(OwnedRow::kLeased)) fetch_.leased_out.push_back(keys[i]);
-  }
+  if (table_.policy.leases()) list_leased_out(keys, own_, fetch_);
   count_own_rows(time, keys.size() - remote - fetch_.leased_out.size());
 }
 
@@ -76,10 +83,7 @@ bool CachedAccess::begin_round(const Round& round) {
   fetch_.leased_out.clear();
   if (round.is_last && table_.policy.leases() && !table_.is_local) {
     const std::span<const Key> keys = round.batch->own_keys();
-    for (size_t i = 0; const OwnedRow& row : round.batch->own_rows.find(*table_.store, keys)) {
-      if (row.flags && row.has(OwnedRow::kLeased)) fetch_.leased_out.push_back(keys[i]);
-      ++i;
-    }
+    list_leased_out(keys, round.batch->own_rows.find(*table_.store, keys), fetch_);
   }
   remote_keys_.assign(round.keys.begin(), round.keys.end());
   remote_positions_.resize(round.keys.size());
