@@ -19,8 +19,8 @@ endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1")  # for sanitizers and fuzzers
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wno-missing-field-initializers
-                    -Wno-restrict)  # GCC 12 sees overlaps in std::string that are none
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wno-missing-field-initializers)
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)  # false overlaps in std::string
 add_compile_options(-fno-semantic-interposition)
 # A library is one object file, so without these a program would contain all of it.
 add_compile_options(-ffunction-sections)
