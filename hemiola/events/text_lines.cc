@@ -69,12 +69,13 @@ std::string survived_line(const Summary& s) {
   add(h.left, "left");
   add(h.joined, "joined");
   text += " reconfigured in " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
-          " at most; " + counted(h.blocks_reassigned, "block") + " reassigned";
+          " at most";
+  if (h.blocks_reassigned > 0) text += "; " + counted(h.blocks_reassigned, "block") + " reassigned";
   if (s.replicas_lost() > 0) {
     text += "; updates that the lost nodes had not averaged are lost (" +
             counted(s.replicas_lost(), "replica") + ")";
   }
-  if (s.has_replicas()) return text + "\n";
+  if (s.has_replicas() || h.rows.from_backups + h.rows.lost() == 0) return text + "\n";
   if (h.rows.from_backups > 0) {
     text += "; " + counted(h.rows.from_backups, "row") + " from backups";
   }
