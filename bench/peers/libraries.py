@@ -75,10 +75,11 @@ def compare(name, task, repeats):
         for effort in [step for step in EFFORTS if step <= 3 * task.effort]:
             if reaches_goal := run(program, effort, 0)[0] >= goal:
                 break
-        quality, *cost = map(statistics.median,
-                             zip(*(run(program, effort, n) for n in range(repeats))))
+        qualities, seconds, memory = zip(*(run(program, effort, n) for n in range(repeats)))
+        quality, *cost = map(statistics.median, (qualities, seconds, memory))
         costs[program] = cost if reaches_goal else [float("inf"), cost[1]]
-        print(f"  {program:13} effort {effort:2}  {abs(quality):.4f}  {cost[0]:7.2f} s  "
+        print(f"  {program:13} effort {effort:2}  {abs(quality):.4f}  {cost[0]:7.3g} s "
+              f"({min(seconds):.3g} to {max(seconds):.3g})  "
               f"{cost[1]:5.0f} MB{'' if reaches_goal else '  does not reach it'}", flush=True)
     ours, best = costs.pop("hemiola"), min(costs.values())
     return all([result(f"{name}_time", ours[0] / best[0], "x", "<=0.5"),
