@@ -73,8 +73,8 @@ endfunction()
 # faster.
 function(hemiola_rarely_runs name)
   target_compile_options(hemiola_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
-  # Newer GCCs reject a header that was precompiled for another level.
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+  # Only GCC 12 is known to accept a header that was precompiled for another level.
+  if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13))
     set_target_properties(hemiola_${name} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
   endif()
 endfunction()

@@ -48,7 +48,7 @@ std::optional<uint64_t> numeric_flag(std::string_view name) {
 Seeds seeds(uint64_t some, uint64_t all) {
   const uint64_t first = numeric_flag("--first=").value_or(test::first_seed());
   const uint64_t count = numeric_flag("--seeds=").value_or(test::all_seeds() ? all : some);
-  return {first, first + count};
+  return Seeds(first, first + count);
 }
 
 std::string replay(uint64_t seed) {
