@@ -10,14 +10,14 @@
 #                             LIBLINEAR, and Slurm, Open MPI and OpenSSH for the tests of launchers
 set -eu
 
-packages="g++ ccache cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
+packages="g++ ccache cmake make ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
   libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev
   libxxhash-dev wordnet-base"
 python="python3-dev python3-venv"
 tests="git libgtest-dev dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
 browser="chromium chromium-driver fonts-inter"
-dev="make clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
+dev="clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
   slurm-wlm openmpi-bin openssh-client openssh-server webp"
 case "${1:-}" in
   "") ;;
