@@ -353,7 +353,9 @@ HEMIOLA_INLINE void each_value(const BasedRows r, const Each& f) {
   const auto run = [&](size_t from, size_t at, size_t n) {
     float* __restrict values = r.values + from;
     float* __restrict base = r.base + from;
+#ifndef __clang__
 #pragma GCC ivdep
+#endif
     for (size_t i = 0; i < n; ++i) f(values[i], base[i], at + i);
   };
   if (!r.keys && r.stride == r.width) return run(0, 0, r.rows * r.width);
