@@ -188,5 +188,7 @@ if __name__ == "__main__":
         signal.signal(number, lambda number, frame: sys.exit(128 + number))
     try:
         sys.exit(main())
-    except (TierError, subprocess.CalledProcessError) as error:
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"test.sh: {error.cmd[0]} has failed")
+    except TierError as error:
         sys.exit(f"test.sh: {error}")
