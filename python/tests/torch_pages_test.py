@@ -1,8 +1,12 @@
 """Runs the documents whose code needs PyTorch, as they are written."""
 
+import math
 import re
 from pathlib import Path
 
+import datasets
+import hemiola.torch
+import numpy as np
 import pages_test
 import pytest
 import torch
@@ -25,6 +29,26 @@ def test_both_sides_of_the_diff_in_the_readme_train(side, saved):
           "criterion": criterion, "optimizer": torch.optim.SGD(model.parameters(), lr=0.2)})
     end_open_run()
     assert criterion(model(x), 3 * x) < 1e-3 and Path(saved).exists()
+
+
+@pytest.mark.parametrize("page, code", [
+    pytest.param(page, code, id=page.stem) for page in sorted((ROOT / "docs").rglob("*.md"))
+    for code in re.findall(r"(?s)```py\n(.*?)```", page.read_text())])
+def test_a_fragment_runs_inside_a_script(page, code):
+    if page in pages_test.OTHER_PAGES:
+        with hemiola.join() as run:
+            exec(code, {"run": run, "hemiola": hemiola, "np": np})
+        return
+    Path("texts.json").write_text('{"text": "a"}\n')
+    tokens = torch.utils.data.TensorDataset(*torch.randint(8, (2, 32, 8)))
+    model, criterion = torch.nn.Embedding(8, 8), torch.nn.functional.cross_entropy
+    optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
+    with hemiola.torch.join(model, optimizer) as run:
+        exec(code, {"run": run, "model": model, "optimizer": optimizer, "validation": tokens,
+                    "loader": run.loader(tokens, batch_size=16, micro_batch_size=4),
+                    "criterion": criterion, "cross_entropy": criterion, "files": "texts.json",
+                    "tokenize": dict, "pad": list, "datasets": datasets, "math": math,
+                    "torch": torch})
 
 
 def test_the_scripts_for_getting_started_run_with_their_commands():
