@@ -2,7 +2,7 @@
 
 import math
 
-from support.scale_plot import FAINT, GRID, line, text
+from support.svg import FAINT, GRID, line, text
 
 COLOURS = ["#222222", "#0072b2", "#009e73", "#e69f00", "#cc79a7", "#d62f00", "#999999"]
 WIDTH, HEIGHT = 340, 300  # of a panel

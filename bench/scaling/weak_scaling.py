@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
-from support.scale_plot import COLOURS, FAINT, GRID, INK, line, text  # noqa: E402
+from support.svg import COLOURS, FAINT, GRID, INK, line, text  # noqa: E402
 
 PICTURE = ROOT / "docs/img/weak_scaling.svg"
 JOBS = {"diloco": "dense model, diloco", "gossip": "dense model, gossip",
