@@ -10,12 +10,20 @@ scripts/build.sh hemiola
 scripts/python_env.sh quick
 [ "$name" = quick ] || scripts/python_env.sh "$name"
 
+# Bundles the shared libraries, which auditwheel cannot do for a glibc that is newer than itself.
+bundle() {
+  auditwheel repair -w build/dist build/wheel/raw/*.whl && return
+  grep -q "too-recent versioned symbols" build/wheel.log && cp build/wheel/raw/*.whl build/dist &&
+    echo "wheel.sh: auditwheel cannot bundle this system's libraries, so other machines need" \
+      "the same system and scripts/setup.sh to use the wheel" >&3
+}
+
 export PATH="$PWD/build/env/quick/bin:$PATH"
 rm -rf build/wheel/raw build/dist
 {
   python -m build --no-isolation --wheel -o build/wheel/raw -Cbuild-dir=build/wheel/objects \
     -Ccmake.define.HEMIOLA_BUILT="$PWD/build" &&
     python -m build --no-isolation --sdist -o build/dist &&
-    auditwheel repair -w build/dist build/wheel/raw/*.whl &&
+    bundle &&
     "build/env/$name/bin/python" -m pip install --no-index --no-deps build/dist/*.whl
-} >build/wheel.log 2>&1 || { cat build/wheel.log; exit 1; }
+} 3>&2 >build/wheel.log 2>&1 || { cat build/wheel.log; exit 1; }
