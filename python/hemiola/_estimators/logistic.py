@@ -78,7 +78,8 @@ def example_arrays(X):
     if hasattr(X, "indptr"):
         if X.shape[1] >= 2**31:
             raise Error(f"X has {X.shape[1]} features, but must have fewer than 2^31")
-        index = np.require(X.indices[:X.nnz], None, "CAE").view(f"u{X.indices.itemsize}")
+        index = np.require(X.indices[:X.nnz], None, ("C", "A", "E"))
+        index = index.view(f"u{index.itemsize}")
         arrays = {"length": np.diff(X.indptr).astype(np.uint32),
                   "index" if index.itemsize == 4 else "wide_index": index}
         X = X.data[:X.nnz]
@@ -86,7 +87,7 @@ def example_arrays(X):
             return arrays
     if X.dtype == np.float64 and X.flags.c_contiguous and X.flags.aligned:
         return arrays | {"wide_value": X.ravel()}
-    return arrays | {"value": np.require(X, np.float32, "CAE").ravel()}
+    return arrays | {"value": np.require(X, np.float32, ("C", "A", "E")).ravel()}
 
 
 def write_arrays(path, arrays):
