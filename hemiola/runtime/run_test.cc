@@ -343,8 +343,8 @@ TEST(UserProgram, Merge_learns_from_all_nodes_and_needs_the_size_of_an_epoch) {
       for ([[maybe_unused]] const int epoch : run.epochs(3)) {
         for (const Examples block : run.blocks(400, 4)) {
           for (const size_t example : block) {
-            const size_t key = example % 20;
-            for (float& value : table.edit({key})[0]) value -= 0.6f * (value - 1);
+            const Edited rows = table.edit({example % 20});
+            for (float& value : rows[0]) value -= 0.6f * (value - 1);
           }
         }
       }

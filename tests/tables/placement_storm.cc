@@ -20,7 +20,6 @@ class Worker {
  public:
   Worker(WorkerPort& port, TableSet& tables, const Storm& storm, Ledger& ledger)
       : port_(port),
-        tables_(tables),
         storm_(storm),
         ledger_(ledger),
         client_(tables, port),
@@ -103,7 +102,6 @@ class Worker {
   }
 
   WorkerPort& port_;
-  TableSet& tables_;
   const Storm& storm_;
   Ledger& ledger_;
   oracle::NumberedClient client_;
