@@ -20,7 +20,8 @@ float log_loss(float probability) { return -std::log(std::max(probability, 1e-30
 
 // row = keep * row + by * slopes.
 inline void scale_and_add_row(float* row, float keep, float by, std::span<const float> slopes) {
-  using Four = float __attribute__((vector_size(16), aligned(4), may_alias));
+  // Clang ignores the alignment in a `using` declaration.
+  typedef float Four __attribute__((vector_size(16), aligned(4), may_alias));
   size_t c = 0;
   for (; c + 4 <= slopes.size(); c += 4) {
     Four* const four = reinterpret_cast<Four*>(row + c);
