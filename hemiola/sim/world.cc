@@ -198,6 +198,8 @@ void World::unwind_workers(const std::string& reason) {
   for (auto& worker : workers_) {
     if (worker->ended()) continue;
     if (!worker->over_) worker->over_ = &ended_;
+    // With an answer, a killed worker would continue, although a restart has freed its node.
+    if (worker->waiting_for_) worker->waiting_for_->done = 0;
     while (!worker->ended()) worker->fiber_.resume();
   }
 }

@@ -14,6 +14,7 @@ using Texts = std::vector<std::string>;
 struct ToyCall : Call {
   ToyCall() : Call(StateMachineId::cluster) {}
   bool over = false;  // if set, the call ends the job on all nodes
+  bool echo = false;  // if set, it is only answered
 };
 
 // Dials all nodes with lower ids, and starts the job once it is connected to all nodes. When a
@@ -43,6 +44,7 @@ class ToyCluster : public StateMachine {
       if (envelope.kind == Kind::end) return end(now, out);
       history.push_back("join " + std::to_string(envelope.from.value));
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
+      if (static_cast<ToyCall*>(posted->call)->echo) return out.complete(*posted->call);
       if (!static_cast<ToyCall*>(posted->call)->over) return;  // never answered
       for (NodeId peer{0}; peer.value < nodes_; ++peer.value) {
         if (peer != self_) out.send(peer, Kind::end, {});
@@ -139,6 +141,23 @@ TEST(WorldNodes, A_message_that_waits_for_a_connection_is_lost_when_its_sender_i
     Job job(options, 2, main);
     job.world.run();
     EXPECT_EQ(job.clusters[0]->history, (Texts{"up 1", "join 1"}));
+  }
+}
+
+TEST(WorldNodes, A_worker_that_is_killed_after_its_call_was_answered_does_not_continue) {
+  for (int64_t offset_ns = 0; offset_ns < 50'000; offset_ns += 500) {
+    const Instant killed{milliseconds(5).ns + offset_ns};
+    Job job({.faults = {kill(killed, NodeId{1})}}, 2, [&](WorkerPort& port) {
+      while (port.worker().value >= 2) {  // those of node 1
+        ToyCall call;
+        call.echo = true;
+        port.call(call);
+        ASSERT_LT(port.now(), killed + milliseconds(1));
+      }
+      port.sleep(milliseconds(20));
+      end_job(port);
+    });
+    job.world.run();
   }
 }
 
