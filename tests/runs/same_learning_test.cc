@@ -111,7 +111,7 @@ class SameLearning : public testing::TestWithParam<std::string> {
   // Returns the learner's metric on `nodes` nodes, averaged over the seeds.
   double quality(const Learner& learner, uint32_t nodes) {
     double sum = 0, runs = 0;
-    for (const uint64_t seed : seeds(1, 3)) {
+    for (const uint64_t seed : seeds(3, 3)) {
       JobText text(learner.settings);
       text.set("model.kind=" + learner.name);
       text.set("train.save=false");
@@ -140,7 +140,6 @@ TEST_P(SameLearning, More_nodes_do_not_make_the_model_worse) {
             e.model == learner.name && e.sharing_mode == sharing_mode() && e.nodes == nodes;
         if (applies) allowed = e.worse;
       }
-      if (seeds(1, 3).size() < 3) allowed += 0.01;  // fewer seeds give a noisier mean
       const double on_one_node = single_node_quality(learner),
                    on_many_nodes = quality(learner, nodes);
       const double change =
