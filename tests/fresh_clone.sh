@@ -1,6 +1,5 @@
 #!/bin/sh
-# Clones the repository into a new folder and runs the README's demos and tests there, timed;
-# each should finish within 10 minutes. The data beside the repository, if any, are linked in.
+# Clones the repository into a new folder and runs the README's demos and tests there, timed.
 #
 # usage: tests/fresh_clone.sh [-k]     -k: keep the folder
 set -eu
@@ -8,14 +7,14 @@ here="$(cd "$(dirname "$0")/.." && pwd)"
 folder="$(mktemp -d)"
 [ "${1:-}" = "-k" ] || trap 'rm -rf "$folder"' EXIT
 git clone -q "$here" "$folder/hemiola"
-[ ! -d "$here/../shared" ] || ln -s "$(cd "$here/../shared" && pwd)" "$folder/shared"
 cd "$folder/hemiola"
 failed=0
 
 # As in the README, without what earlier builds have left in a cache.
+export CCACHE_DISABLE=1 UV_CACHE_DIR="$folder/uv" PIP_CACHE_DIR="$folder/pip"
 timed() {
   start="$(date +%s)"
-  CCACHE_DISABLE=1 "$@" >"$folder/output" 2>&1 || { failed=1; echo "FAILED: $*"; }
+  "$@" >"$folder/output" 2>&1 || { failed=1; echo "FAILED: $*"; }
   echo "$*: $(($(date +%s) - start)) s; it ends with"
   tail -n 4 "$folder/output" | sed 's/^/    /'
 }
