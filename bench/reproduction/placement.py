@@ -118,5 +118,6 @@ def placement(lab):
             speedup[name] >= 6 for speedup in speedups.values() for name in speedup if NUPS in name)
         claims["in some task, classic is slower than one node"] = any(
             speedup[CLASSIC] < 1 for speedup in speedups.values())
+    refuted = (f"word2vec: {LOCAL}", f"mf: {NUPS}", "in some task, a form of nups")
     return Finding(svg([panels]), [table], claims,
-                   refuted=[claim for claim in claims if claim.startswith(f"word2vec: {LOCAL}")])
+                   refuted=[claim for claim in claims if claim.startswith(refuted)])
