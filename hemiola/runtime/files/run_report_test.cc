@@ -6,7 +6,7 @@
 
 #include "hemiola/io/untrusted.h"
 #include "hemiola/record/record.h"
-#include "hemiola/runtime/node/simulated_node.h"
+#include "hemiola/runtime/node/simulated_node_for_test.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/sim/world.h"
 
@@ -61,13 +61,8 @@ void expect_one_result(Duration delay, Duration span) {
     frozen_at = world.now() + delay;
     world.inject(sim::freeze(frozen_at, NodeId{0}, span));
   };
-  for (NodeId id{0}; id.value < 3; ++id.value) {
-    SimulatedNode& node = nodes.emplace_back(
-        setup, [](Run& run) { run.barrier(); },
-        SimulatedNode::Options{.cluster = simulated_cluster(setup.engine(), id, id.value + 1),
-                               .attachment = {.flags = setup.flags, .before_summary = freeze}});
-    world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
-  }
+  const auto program = [](Run& run) { run.barrier(); };
+  add_nodes(world, nodes, setup, program, freeze);
   ASSERT_TRUE(world.run().finished);
   // The result may be reported twice, because the other nodes cannot know whether the leader
   // reported it just before it froze.
@@ -105,13 +100,7 @@ TEST(RunReport, The_result_is_reported_once_if_the_leader_leaves_at_the_end) {
       if (run.id() == 0) world.inject(sim::leave(world.now(), NodeId{0}));
       run.step(computing_ms);
     };
-    for (NodeId id{0}; id.value < 2; ++id.value) {
-      SimulatedNode& node = nodes.emplace_back(
-          setup, program,
-          SimulatedNode::Options{.cluster = simulated_cluster(setup.engine(), id, id.value + 1),
-                                 .attachment = {.flags = setup.flags}});
-      world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
-    }
+    add_nodes(world, nodes, setup, program);
     ASSERT_TRUE(world.run().finished);
     ASSERT_EQ(results.size(), 1u);
     EXPECT_EQ(folder.read("run/summary.json"), to_json(*results[0].summary));

@@ -7,7 +7,7 @@
 #include <deque>
 #include <numeric>
 
-#include "hemiola/runtime/node/simulated_node.h"
+#include "hemiola/runtime/node/simulated_node_for_test.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/sim/world.h"
 
@@ -96,13 +96,7 @@ TEST(BlockLoops, A_leaving_node_reports_its_finished_blocks_although_backups_are
       table.push(keys, std::vector<float>(kRows * kDim, 1));
     }
   };
-  for (NodeId id{0}; id.value < 3; ++id.value) {
-    SimulatedNode& node = nodes.emplace_back(
-        setup, program,
-        SimulatedNode::Options{.cluster = simulated_cluster(setup.engine(), id, id.value + 1),
-                               .attachment = {.flags = setup.flags}});
-    world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
-  }
+  add_nodes(world, nodes, setup, program);
   ASSERT_TRUE(world.run().finished);
   EXPECT_GE(begun, kBlocks);
   EXPECT_LE(begun, kBlocks + 1);
