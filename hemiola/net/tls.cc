@@ -206,6 +206,9 @@ TlsSession::Status TlsSession::continue_handshake() {
       if (SSL_get_error(ssl_, result) == SSL_ERROR_WANT_READ) return Status::blocked;
       return fail("agreeing on keys: " + openssl_text());
     }
+    // OpenSSL's client falls back to whatever certificate the server presents.
+    if (!needs_key_proofs_ && SSL_session_reused(ssl_) != 1)
+      return fail("agreeing on keys: the other end does not know the token");
     const SSL_CIPHER* suite = SSL_get_current_cipher(ssl_);
     const bool client = SSL_is_server(ssl_) == 0;
     encryption_.emplace(suite, client ? client_secret_ : server_secret_, true, parallel_for_);
