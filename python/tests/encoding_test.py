@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 import torch
 
+from hemiola import Error
 from hemiola._runtime.encoding import decode, encode
 
 
@@ -50,3 +51,9 @@ def test_a_tensor_returns_to_its_type_of_device_if_that_is_in_use(round_trip, mo
     restored = round_trip([torch.ones(2).as_subclass(ClaimsMetaDevice), torch.ones(2)])
     devices = [tensor.as_subclass(torch.Tensor).device.type for tensor in restored]
     assert devices == [expected, "cpu"]
+
+
+@pytest.mark.parametrize("name", ["save", "Tensor", "os", "pi", "missing", ["float32"]])
+def test_a_dtype_cannot_name_another_attribute_of_torch(name):
+    with pytest.raises(Error):
+        decode({"dtype": name})

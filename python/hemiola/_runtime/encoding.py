@@ -119,6 +119,14 @@ def decode(value: Any, read: Callable[[str], Any] | None = None) -> Any:
     return _DECODERS[kind](decode(content, read))
 
 
+def _dtype(name: Any) -> Any:
+    torch = _torch()
+    dtype = vars(torch).get(str(name))  # getattr() would import some modules
+    if not isinstance(dtype, torch.dtype):
+        raise Error(f"the saved state is damaged or forged: {name!r:.80} is not a dtype of PyTorch")
+    return dtype
+
+
 def _array(dtype: str, shape: list[int], data: bytes) -> np.ndarray:
     return np.frombuffer(data, dtype).reshape(shape).copy()
 
@@ -151,6 +159,6 @@ _DECODERS: dict[str, Callable[[Any], Any]] = {
     "tensor": lambda fields: _tensor(*fields),
     "sparse": lambda fields: _sparse(*fields),
     "on_device": lambda fields: _on_device(*fields),
-    "dtype": lambda name: getattr(_torch(), name),
+    "dtype": _dtype,
     "device": lambda name: _torch().device(name),
 }
