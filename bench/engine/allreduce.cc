@@ -117,7 +117,7 @@ int run_net_node(const Cluster& cluster, uint32_t nodes, std::unique_ptr<NodeCor
   options.nodes = nodes;
   options.job = "bench";
   options.secret = "a secret of the bench";
-  options.tls.use = net::TlsSettings::Use::never;
+  options.encryption = net::Encryption::never;
   options.log = [](Level level, std::string_view line) {
     if (level >= Level::warning) std::fprintf(stderr, "%.*s\n", int(line.size()), line.data());
   };

@@ -50,7 +50,7 @@ double bare_round_trip(Transport transport, Cores cores) {
 }
 
 // With `far_busy`, the other node's loop thread answers, because its worker is not in a call.
-double node_round_trip(Transport transport, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
+double node_round_trip(Transport transport, Cores cores, net::Encryption tls, bool far_busy) {
   double result = 0;
   node_pair(
       transport, cores, tls,
@@ -67,7 +67,7 @@ double node_round_trip(Transport transport, Cores cores, net::TlsSettings::Use t
   return result;
 }
 
-void compare(const char* name, Transport transport, Cores cores, net::TlsSettings::Use tls) {
+void compare(const char* name, Transport transport, Cores cores, net::Encryption tls) {
   std::vector<double> plain, waiting, busy;
   for (int i = 0; i < kRounds; ++i) {
     plain.push_back(bare_round_trip(transport, cores));
@@ -86,7 +86,7 @@ void compare(const char* name, Transport transport, Cores cores, net::TlsSetting
 }  // namespace
 
 int main() {
-  using Use = hemiola::net::TlsSettings::Use;
+  using Use = hemiola::net::Encryption;
   for (const Cores cores : {Cores::one, Cores::two}) {
     compare("unix", Transport::unix_sockets, cores, Use::never);
     compare("tcp", Transport::tcp, cores, Use::never);

@@ -79,7 +79,7 @@ double bare_batched_rate(Transport transport, int count) {
 }
 
 // Returns the bytes per second between two nodes. `frame` is the size of a message on the wire.
-double node_rate(Transport transport, net::TlsSettings::Use tls, size_t frame, uint32_t copies,
+double node_rate(Transport transport, net::Encryption tls, size_t frame, uint32_t copies,
                  int calls) {
   double rate = 0;
   node_pair(
@@ -110,7 +110,7 @@ double best(const std::function<double()>& measure) {
   return highest;
 }
 
-void compare(const char* name, Transport transport, net::TlsSettings::Use tls) {
+void compare(const char* name, Transport transport, net::Encryption tls) {
   constexpr double kMessages = 64e6, kMegabytes = 1e6;
   const double small = best([&] { return bare_batched_rate(transport, 2'000'000); });
   const double ours = best([&] { return node_rate(transport, tls, 64, 1'000, 2'000); });
@@ -126,7 +126,7 @@ void compare(const char* name, Transport transport, net::TlsSettings::Use tls) {
 }  // namespace
 
 int main() {
-  using Use = hemiola::net::TlsSettings::Use;
+  using Use = hemiola::net::Encryption;
   compare("unix", Transport::unix_sockets, Use::never);
   compare("tcp", Transport::tcp, Use::never);
   compare("tcp encrypted", Transport::tcp, Use::always);

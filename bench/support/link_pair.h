@@ -142,7 +142,7 @@ inline void bare_pair(Transport transport, Cores cores,
 
 // Runs `near` as the worker of node 0 here, and `far` as that of node 1 in a child process. Exits
 // with 1 if either node fails.
-inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tls,
+inline void node_pair(Transport transport, Cores cores, net::Encryption tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {
   std::vector<net::Listener> listeners;
@@ -159,7 +159,7 @@ inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tl
     net::NodeOptions options;
     options.self = NodeId{self};
     options.nodes = 2;
-    options.tls.use = tls;
+    options.encryption = tls;
     net::Node node(options, std::move(listeners[self]), net::toy_core(NodeId{self}, toy),
                    [&](WorkerPort& port) {
                      self == 0 ? near(port) : far(port);

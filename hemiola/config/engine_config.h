@@ -27,7 +27,7 @@ struct ConnectionOptions {
   // the job survives failures. In all other cases node 0 does.
   net::EtcdAccess etcd;
   std::string membership_dir;
-  net::TlsSettings tls;
+  net::Encryption encryption = net::Encryption::automatic;
 };
 
 struct EngineConfig {

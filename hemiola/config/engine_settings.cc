@@ -13,16 +13,6 @@
 namespace hemiola {
 namespace {
 
-void declare_tls(Settings& s, net::TlsSettings& o) {
-  using Use = net::TlsSettings::Use;
-  s.add("cluster.encrypt", o.use,
-        {{"auto", Use::automatic}, {"always", Use::always}, {"never", Use::never}},
-        "TLS between nodes; auto: on links that leave the machine");
-  s.add("cluster.cert", o.cert, "this node's certificate (PEM); needs key and ca").path();
-  s.add("cluster.key", o.key, "the certificate's private key (PEM)").path();
-  s.add("cluster.ca", o.ca, "certificate authority of the peers (PEM)").path();
-}
-
 void declare_etcd(Settings& s, net::EtcdAccess& o) {
   s.add("cluster.etcd", o.endpoints,
         "etcd endpoints that store the membership, http://HOST:2379 or https://HOST:2379, "
@@ -42,7 +32,10 @@ void declare_connections(Settings& s, ConnectionOptions& o) {
   s.add("cluster.secret_file", o.secret_file,
         "file with the job's token; external launchers need it on several machines")
       .path();
-  declare_tls(s, o.tls);
+  using enum net::Encryption;
+  s.add("cluster.encrypt", o.encryption,
+        {{"auto", automatic}, {"always", always}, {"never", never}},
+        "TLS between nodes; auto: on links that leave the machine");
   s.add("cluster.membership_dir", o.membership_dir,
         "folder that all nodes share, which stores the membership so that a job under an external "
         "launcher survives the loss of node 0")

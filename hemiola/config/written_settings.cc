@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::string_view kGapAdvice =
     "leave it out, or choose sync.scheme = \"ssp(S)\" to bound how far workers drift apart";
+constexpr std::string_view kCertificateAdvice =
+    "leave it out, because the job's token authenticates and encrypts the links";
 
 constexpr struct {
   std::string_view key;    // also stands for its entries, such as sync.placements.items
@@ -34,6 +36,9 @@ constexpr struct {
     {"model.kind", "softmax", "write model.kind=linear and model.loss=softmax"},
     {"sync.max_gap", "", kGapAdvice},
     {"sync.skip", "", kGapAdvice},
+    {"cluster.cert", "", kCertificateAdvice},
+    {"cluster.key", "", kCertificateAdvice},
+    {"cluster.ca", "", kCertificateAdvice},
 };
 
 // Relative paths in a job file begin at the folder of that file.

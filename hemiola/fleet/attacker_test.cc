@@ -18,9 +18,9 @@ namespace hemiola::fleet::attacks {
 namespace {
 
 using net::Block;
+using net::Encryption;
 using net::Fd;
 using net::Listener;
-using Encryption = net::TlsSettings::Use;
 
 constexpr std::string_view kPrivate = "what only the two ends may read";
 constexpr uint32_t kAcceptor = 0, kDialler = 1;
@@ -84,7 +84,7 @@ struct Node : net::LinkSink {
   Node(Victims& owner, uint32_t self, Listener listener, std::string agent, Encryption encryption)
       : victims(owner),
         address(listener.address()),
-        options{{NodeId{self}, 2, "job", "token"}, {encryption}, std::move(agent)},
+        options{{NodeId{self}, 2, "job", "token"}, encryption, std::move(agent)},
         links(options, std::move(listener), poller, *this) {}
 
   void step() {

@@ -8,19 +8,13 @@ namespace {
 constexpr size_t kMaxChannelMessageBytes = 16 << 20;
 constexpr int kChannelUnsentBytes = 64 << 10;
 
-const TlsContext& context_for_shared_keys() {
-  static const TlsContext context{TlsSettings{}};
-  return context;
-}
-
 }  // namespace
 
 Channel::Channel(Connector::Result connection, Instant now)
     : fd_(std::move(connection.fd)),
       link_(fd_.get(), NodeId{connection.dialled}, NodeId{!connection.dialled},
             kMaxChannelMessageBytes,
-            std::make_unique<TlsSession>(context_for_shared_keys(), connection.dialled,
-                                         connection.key)),
+            std::make_unique<TlsSession>(connection.dialled, connection.key)),
       last_heard_(now) {
   configure_connection(fd_.get(), static_cast<int>(kSilenceLimit.seconds() * 1e3));
   limit_unsent_bytes(fd_.get(), kChannelUnsentBytes);

@@ -14,6 +14,7 @@ namespace hemiola::net {
 namespace {
 
 constexpr size_t kMaxIovecs = 64;
+constexpr size_t kEncryptedBytes = 256 << 10;  // at once, so that they are sent from the cache
 constexpr const char* kClosedByPeer = "it closed the connection";
 
 }  // namespace
@@ -42,10 +43,10 @@ void Link::return_borrowed_bodies() {
   started_bulk_.detach();
 }
 
-SendQueue* Link::next_queue(size_t batch_bytes) {
+SendQueue* Link::next_queue() {
   if (!started_bulk_.empty()) return &started_bulk_;
   if (!queue_.empty()) return &queue_;
-  while (!waiting_bulk_.empty() && started_bulk_.bytes() < batch_bytes) {
+  while (!waiting_bulk_.empty() && started_bulk_.bytes() < SendQueue::kChunkBytes) {
     const auto& [kind, generation, body, stream, trace] = waiting_bulk_.front();
     started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream, trace, check_),
                       body);
@@ -62,7 +63,7 @@ void Link::flush() {
 
 void Link::flush_plain() {
   std::array<iovec, kMaxIovecs> parts;
-  while (SendQueue* queue = next_queue(SendQueue::kChunkBytes)) {
+  while (SendQueue* queue = next_queue()) {
     msghdr message{};
     message.msg_iov = parts.data();
     message.msg_iovlen = queue->parts(parts);
@@ -102,17 +103,15 @@ void Link::flush_tls() {
     flush_records();
     if (!tls_->ready()) return;
   }
-  // Several threads need a large batch, but nothing can overtake it. So batches grow only while the
-  // socket keeps up, that is, while encryption is the bottleneck.
-  std::array<iovec, kMaxIovecs> parts;
-  for (size_t total = 0, taken = 0; flush_records(); total += taken) {
-    SendQueue* queue =
-        next_queue(std::clamp(total / 2, SendQueue::kChunkBytes, TlsSession::kMaxBatchBytes));
-    if (!queue) return;
-    if (tls_->write({parts.data(), queue->parts(parts)}, taken) == TlsSession::Status::broken) {
-      return fail(tls_->error());
-    }
-    queue->sent(taken);
+  while (tls_->outgoing().size() < SendQueue::kChunkBytes || flush_records()) {
+    SendQueue* queue = next_queue();
+    if (!queue) return void(flush_records());
+    iovec first{};
+    queue->parts({&first, 1});
+    const std::span plain(static_cast<const std::byte*>(first.iov_base),
+                          std::min(first.iov_len, kEncryptedBytes));
+    if (tls_->write(plain) == TlsSession::Status::broken) return fail(tls_->error());
+    queue->sent(plain.size());
   }
 }
 

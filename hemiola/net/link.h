@@ -75,9 +75,8 @@ class Link {
   // in flight do not count, so this does not limit the TCP window.
   static constexpr int kUnsentBytes = 256 << 10;
 
-  // The queue whose bytes must go to the socket next, or null if nothing waits. If it is the turn
-  // of bulk frames, about `batch_bytes` of them are started together.
-  SendQueue* next_queue(size_t batch_bytes);
+  // The queue whose bytes must go to the socket next, or null if nothing waits.
+  SendQueue* next_queue();
   bool receive_plain(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   bool receive_tls(const std::function<void(Envelope&&)>& sink);
   void parse(size_t bytes, const std::function<void(Envelope&&)>& sink);

@@ -14,7 +14,7 @@ struct LinkPair {
   explicit LinkPair(bool encrypted, bool tcp = false) {
     tcp ? connect_tcp() : connect_pair();
     for (int i = 0; i < 2; ++i) {
-      auto tls = encrypted ? std::make_unique<TlsSession>(context, i == 0, SessionKey{}) : nullptr;
+      auto tls = encrypted ? std::make_unique<TlsSession>(i == 0, SessionKey{}) : nullptr;
       const NodeId self{static_cast<uint32_t>(i)}, peer{static_cast<uint32_t>(1 - i)};
       links[i] = std::make_unique<Link>(ends[i].get(), self, peer, 10 << 20, std::move(tls));
     }
@@ -48,7 +48,6 @@ struct LinkPair {
     }
   }
 
-  const TlsContext context{TlsSettings{}};
   Fd ends[2];
   std::unique_ptr<Link> links[2];
   std::vector<Envelope> received[2];

@@ -90,9 +90,6 @@ Links::Links(const LinksOptions& options, Listener listener, Poller& poller, Lin
       listener_(std::move(listener)),
       poller_(poller),
       sink_(sink),
-      tls_(options.identity.nodes > 1
-               ? std::optional<TlsContext>(std::in_place, options.tls, options.parallel_for)
-               : std::nullopt),
       peers_(options.identity.nodes) {
   if (listener_.fd() >= 0) poller_.add(listener_.fd(), kListener, EPOLLIN);
 }
@@ -100,8 +97,8 @@ Links::Links(const LinksOptions& options, Listener listener, Poller& poller, Lin
 Links::~Links() = default;
 
 bool Links::wants_tls(bool leaves_machine) const {
-  using Use = TlsSettings::Use;
-  return options_.tls.use == Use::always || (options_.tls.use == Use::automatic && leaves_machine);
+  return options_.encryption == Encryption::always ||
+         (options_.encryption == Encryption::automatic && leaves_machine);
 }
 
 Links::Connection& Links::open(Fd fd, Handshake handshake, std::string where, Instant now) {
@@ -328,7 +325,7 @@ void Links::commit(Connection& connection, Instant now) {
   }
   std::unique_ptr<TlsSession> tls;
   if (connection.handshake.opening().encrypted) {
-    tls = std::make_unique<TlsSession>(tls_.value(), connection.handshake.dialled(),
+    tls = std::make_unique<TlsSession>(connection.handshake.dialled(),
                                        connection.handshake.session_key());
   }
   connection.link = std::make_unique<Link>(connection.fd.get(), options_.identity.self, node,

@@ -26,12 +26,11 @@ namespace hemiola::net {
 
 struct LinksOptions {
   Identity identity;
-  TlsSettings tls;
+  Encryption encryption = Encryption::automatic;
   // The address of this machine's agent (fleet/gateway.h), or empty. The agent then opens all
   // connections and passes them to this node: in answer to the request "link NODE ADDRESS", or by
   // connecting to the listener.
   std::string agent;
-  ParallelFor parallel_for = serial_for;
   size_t max_frame_bytes = size_t{256} << 20;  // the limit for the body of a message
   // The limit on what is queued for a peer that is being dialled. Further messages are dropped.
   size_t high_water_bytes = size_t{64} << 20;
@@ -143,8 +142,6 @@ class Links {
   Listener listener_;
   Poller& poller_;
   LinkSink& sink_;
-  // Only in jobs of several nodes, because OpenSSL needs 3 MB to start.
-  std::optional<TlsContext> tls_;
   std::vector<Peer> peers_;                                      // by NodeId
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by token
   uint64_t next_token_ = kListener + 1;

@@ -19,9 +19,8 @@ constexpr size_t kMaxEventsPerPoll = 64;
 LinksOptions links_options(const NodeOptions& from) {
   LinksOptions to;
   to.identity = {from.self, from.nodes, from.job, from.secret, from.wire_version};
-  to.tls = from.tls;
+  to.encryption = from.encryption;
   to.agent = from.agent;
-  to.parallel_for = from.parallel_for;
   to.max_frame_bytes = from.max_frame_bytes;
   to.high_water_bytes = from.high_water_bytes;
   to.max_strangers = from.max_strangers;

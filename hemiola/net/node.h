@@ -32,9 +32,8 @@ struct NodeOptions {
   uint32_t nodes = 1;
   std::string job;  // the job's name; nodes of different jobs refuse each other
   std::string secret;
-  TlsSettings tls;
-  std::string agent;                      // see LinksOptions
-  ParallelFor parallel_for = serial_for;  // for encryption; called under the loop lock
+  Encryption encryption = Encryption::automatic;
+  std::string agent;  // see LinksOptions
 
   // Above this backlog, which excludes bulk messages (link.h), the loop accepts no calls from
   // workers until the backlog has shrunk to half of it.

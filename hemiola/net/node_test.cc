@@ -69,7 +69,7 @@ TEST(Node, Three_nodes_echo_over_tcp) {
 TEST(Node, Three_nodes_echo_encrypted) {
   ToyNodes nodes(
       3, Transport::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); },
-      [](NodeOptions& o) { o.tls.use = TlsSettings::Use::always; });
+      [](NodeOptions& o) { o.encryption = Encryption::always; });
   expect_graceful_shutdown(nodes.run());
 }
 
@@ -135,7 +135,7 @@ TEST(Node, Two_nodes_that_dial_each_other_keep_one_link) {
                   std::make_unique<BothDial>(NodeId{i}, toy, peer_up_events));
         core->add(StateMachineId::table, std::make_unique<ToyEcho>());
         NodeOptions options{.self = NodeId{i}, .nodes = 2};
-        if (round % 3 == 0) options.tls.use = TlsSettings::Use::always;
+        if (round % 3 == 0) options.encryption = Encryption::always;
         Node node(options, std::move(listeners[i]), std::move(core),
                   [](WorkerPort& p) { echo_random_bodies(p, 2, 5); });
         ends[i] = node.run();

@@ -1,4 +1,4 @@
-// The threads that help the event loop with encryption and arithmetic. They start when they are
+// The threads that help the event loop with arithmetic. They start when they are
 // first needed. The caller works too, and never waits for a helper to wake up.
 #pragma once
 

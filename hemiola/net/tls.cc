@@ -1,16 +1,12 @@
 #include "hemiola/net/tls.h"
 
 #include <openssl/bio.h>
-#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
 
-#include "hemiola/core/check.h"
-#include "hemiola/net/hmac.h"
 #include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
@@ -57,19 +53,6 @@ struct TlsPipe {
     return instance.get();
   }
 
-  // OpenSSL reveals secrets only as lines of the form "LABEL CLIENT_RANDOM SECRET", in hexadecimal.
-  static void keep_traffic_secret(const SSL* ssl, const char* text) {
-    auto& session = *static_cast<TlsSession*>(SSL_get_app_data(ssl));
-    const std::string_view line(text);
-    const bool is_clients = line.starts_with("CLIENT_TRAFFIC_SECRET_0 ");
-    if (!is_clients && !line.starts_with("SERVER_TRAFFIC_SECRET_0 ")) return;
-    auto& secret = is_clients ? session.client_secret_ : session.server_secret_;
-    for (size_t at = line.rfind(' ') + 1; at + 2 <= line.size(); at += 2) {
-      HEMIOLA_CHECK(std::from_chars(text + at, text + at + 2, secret.emplace_back(), 16).ec ==
-                    std::errc());
-    }
-  }
-
   // Wraps the connection's pre-shared key in a session object, as OpenSSL wants it.
   static SSL_SESSION* session_of(SSL* ssl) {
     const auto& session = *static_cast<TlsSession*>(SSL_get_app_data(ssl));
@@ -109,63 +92,35 @@ std::string openssl_text() {
   return reason ? reason : "unknown reason";
 }
 
-void load_certificates(SSL_CTX* context, const TlsSettings& settings) {
-  if (settings.cert.empty() || settings.key.empty() || settings.ca.empty()) {
-    throw Error("encryption with certificates needs all of cert, key and ca");
-  }
-  const auto require_loaded = [](int result, const std::string& what) {
-    if (result != 1) throw Error("cannot use " + what + ": " + openssl_text());
-  };
-  require_loaded(SSL_CTX_use_certificate_chain_file(context, settings.cert.c_str()),
-                 "the certificate " + settings.cert);
-  require_loaded(SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM),
-                 "the key " + settings.key);
-  require_loaded(SSL_CTX_check_private_key(context),
-                 "the key " + settings.key + " with its certificate");
-  require_loaded(SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr),
-                 "the CA certificate " + settings.ca);
-  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+// It is made on demand, because OpenSSL needs 3 MB to start.
+SSL_CTX* shared_context() {
+  static SSL_CTX* const instance = [] {
+    SSL_CTX* context = SSL_CTX_new(TLS_method());
+    require_openssl_memory(context != nullptr);
+    SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
+    SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");
+    SSL_CTX_set_num_tickets(context, 0);
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_psk_use_session_callback(context, TlsPipe::client_key);
+    SSL_CTX_set_psk_find_session_callback(context, TlsPipe::server_key);
+    return context;
+  }();
+  return instance;
 }
 
 }  // namespace
 
-TlsContext::TlsContext(const TlsSettings& settings, ParallelFor parallel_for)
-    : context_(SSL_CTX_new(TLS_method()), &SSL_CTX_free), parallel_for_(std::move(parallel_for)) {
-  require_openssl_memory(context_ != nullptr);
-  SSL_CTX* context = context_.get();
-  SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
-  SSL_CTX_set_num_tickets(context, 0);
-  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_keylog_callback(context, TlsPipe::keep_traffic_secret);
-  SSL_CTX_set_read_ahead(context, 0);  // the records after the handshake must stay in our buffer
-  if (settings.cert.empty() && settings.key.empty() && settings.ca.empty()) {
-    SSL_CTX_set_psk_use_session_callback(context, TlsPipe::client_key);
-    SSL_CTX_set_psk_find_session_callback(context, TlsPipe::server_key);
-    SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");
-  } else {
-    load_certificates(context, settings);
-    SSL_CTX_set_ciphersuites(context, "TLS_AES_256_GCM_SHA384");
-    uses_certificates_ = true;
-  }
-}
-
-TlsSession::TlsSession(const TlsContext& context, bool client, const SessionKey& key)
-    : ssl_(SSL_new(context.context_.get())),
-      parallel_for_(context.parallel_for_),
-      key_(key),
-      needs_key_proofs_(context.uses_certificates_) {
+TlsSession::TlsSession(bool client, const SessionKey& key, uint64_t records_per_key)
+    : ssl_(SSL_new(shared_context()), SSL_free), key_(key), records_per_key_(records_per_key) {
   require_openssl_memory(ssl_ != nullptr);
   BIO* bio = BIO_new(TlsPipe::method());
-  if (bio == nullptr) SSL_free(ssl_);  // the destructor does not run if the constructor throws
   require_openssl_memory(bio != nullptr);
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
-  SSL_set_bio(ssl_, bio, bio);
-  SSL_set_app_data(ssl_, this);
-  client ? SSL_set_connect_state(ssl_) : SSL_set_accept_state(ssl_);
+  SSL_set_bio(ssl_.get(), bio, bio);
+  SSL_set_app_data(ssl_.get(), this);
+  client ? SSL_set_connect_state(ssl_.get()) : SSL_set_accept_state(ssl_.get());
 }
-
-TlsSession::~TlsSession() { SSL_free(ssl_); }
 
 std::span<std::byte> TlsSession::Buffer::room(size_t size) {
   const size_t needed = bytes_.size() + size;
@@ -187,135 +142,41 @@ void TlsSession::Buffer::pop(size_t size) {
   if (bytes_.empty()) *this = {};
 }
 
-std::span<std::byte> TlsSession::incoming_space() { return in_.room(receive_bytes_); }
-
-void TlsSession::received(size_t bytes) {
-  in_.push(bytes);
-  if (bytes > 0) receive_bytes_ = std::clamp(2 * bytes, kMinReceiveBytes, kMaxBatchBytes);
-}
-
-TlsSession::Status TlsSession::fail(std::string why) {
-  error_ = "encryption failed while " + std::move(why);
+TlsSession::Status TlsSession::status_after_error(const char* doing) {
+  if (SSL_get_error(ssl_.get(), 0) == SSL_ERROR_WANT_READ) return Status::blocked;
+  error_ = std::string("encryption failed while ") + doing + ": " + openssl_text();
   return Status::broken;
 }
 
 TlsSession::Status TlsSession::continue_handshake() {
-  if (!encryption_) {
-    ERR_clear_error();
-    if (const int result = SSL_do_handshake(ssl_); result != 1) {
-      if (SSL_get_error(ssl_, result) == SSL_ERROR_WANT_READ) return Status::blocked;
-      return fail("agreeing on keys: " + openssl_text());
-    }
-    // OpenSSL's client falls back to whatever certificate the server presents.
-    if (!needs_key_proofs_ && SSL_session_reused(ssl_) != 1)
-      return fail("agreeing on keys: the other end does not know the token");
-    const SSL_CIPHER* suite = SSL_get_current_cipher(ssl_);
-    const bool client = SSL_is_server(ssl_) == 0;
-    encryption_.emplace(suite, client ? client_secret_ : server_secret_, true, parallel_for_);
-    decryption_.emplace(suite, client ? server_secret_ : client_secret_, false, parallel_for_);
-  }
-  const Status status = needs_key_proofs_ ? exchange_key_proofs() : Status::done;
-  ready_ = status == Status::done;
-  return status;
+  ERR_clear_error();
+  if (SSL_do_handshake(ssl_.get()) != 1) return status_after_error("agreeing on keys");
+  // OpenSSL's client falls back to whatever certificate the server presents.
+  ready_ = SSL_session_reused(ssl_.get()) == 1;
+  if (!ready_) error_ = "someone without the token has intercepted the connection";
+  return ready_ ? Status::done : Status::broken;
 }
 
-TlsSession::KeyProof TlsSession::key_proof_of(bool client) const {
-  // The last byte names the sender, so that a proof cannot be reflected back to it.
-  std::array<uint8_t, 33> text{};
-  text.back() = client;
-  constexpr std::string_view kLabel = "EXPORTER-Channel-Binding";
-  require_openssl_memory(SSL_export_keying_material(ssl_, text.data(), text.size() - 1,
-                                                    kLabel.data(), kLabel.size(), nullptr, 0,
-                                                    0) == 1);
-  return hmac_sha256(key_, text);
-}
-
-TlsSession::Status TlsSession::exchange_key_proofs() {
-  const bool client = SSL_is_server(ssl_) == 0;
-  if (!has_sent_key_proof_) {
-    KeyProof proof = key_proof_of(client);
-    const iovec part{proof.data(), proof.size()};
-    size_t taken = 0;
-    if (write({&part, 1}, taken) == Status::broken) return Status::broken;
-    has_sent_key_proof_ = true;
+TlsSession::Status TlsSession::write(std::span<const std::byte> plain) {
+  constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
+  // The buffer would otherwise be copied for each record.
+  out_.room(plain.size() + (plain.size() / kRecordBytes + 1) * SSL3_RT_SEND_MAX_ENCRYPTED_OVERHEAD);
+  ERR_clear_error();
+  for (size_t taken = 0; !plain.empty(); plain = plain.subspan(taken)) {
+    const bool renews_key = ++sent_records_ % records_per_key_ == 0;
+    if ((renews_key && SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) != 1) ||
+        SSL_write_ex(ssl_.get(), plain.data(), std::min(plain.size(), kRecordBytes), &taken) != 1)
+      return status_after_error("sending");
   }
-  size_t given = 0;
-  const Status status =
-      read(std::as_writable_bytes(std::span(peer_proof_)).subspan(peer_proof_bytes_), given);
-  peer_proof_bytes_ += given;
-  if (status != Status::done) return status;
-  const KeyProof expected = key_proof_of(!client);
-  if (CRYPTO_memcmp(expected.data(), peer_proof_.data(), expected.size()) == 0) return Status::done;
-  error_ =
-      "the holder of the certificate does not know the job's secret; another program may be "
-      "intercepting the connection";
-  return Status::broken;
-}
-
-TlsSession::Status TlsSession::write(std::span<const iovec> plain, size_t& taken) {
-  std::vector<std::span<const std::byte>> contents;
-  taken = 0;
-  for (const iovec& part : plain) {
-    std::span rest(static_cast<const std::byte*>(part.iov_base), part.iov_len);
-    while (!rest.empty() && taken < kMaxBatchBytes) {
-      const size_t size = std::min(rest.size(), TlsRecord::kMaxContentBytes);
-      contents.push_back(rest.first(size));
-      rest = rest.subspan(size);
-      taken += size;
-    }
-  }
-  const auto room = out_.room(taken + contents.size() * TlsRecord::kOverheadBytes);
-  std::vector<TlsRecord> records;
-  for (size_t at = 0; const auto content : contents) {
-    records.push_back(
-        {room.subspan(at, content.size() + TlsRecord::kOverheadBytes), content.data()});
-    at += records.back().bytes.size();
-  }
-  if (!encryption_->process(records)) return fail("sending: " + openssl_text());
-  out_.push(room.size());
-  return Status::done;
-}
-
-TlsSession::Status TlsSession::decrypt_records() {
-  std::vector<TlsRecord> records;
-  for (auto rest = in_.bytes(); rest.size() >= TlsRecord::kHeaderBytes;) {
-    const size_t size = TlsRecord::size_at(rest.data());
-    if (size < TlsRecord::kOverheadBytes ||
-        size > TlsRecord::kOverheadBytes + TlsRecord::kMaxContentBytes) {
-      return fail("receiving: a record has an impossible length");
-    }
-    if (size > rest.size()) break;
-    records.push_back({rest.first(size)});
-    rest = rest.subspan(size);
-  }
-  if (records.empty()) return Status::blocked;
-  if (!decryption_->process(records)) return fail("receiving: a record is damaged or forged");
-  decrypted_records_ = records.size();
   return Status::done;
 }
 
 TlsSession::Status TlsSession::read(std::span<std::byte> plain, size_t& given) {
+  ERR_clear_error();
   given = 0;
-  if (!error_.empty()) return Status::broken;
-  while (given < plain.size()) {
-    if (decrypted_records_ == 0) {
-      if (const Status status = decrypt_records(); status != Status::done) return status;
-    }
-    const TlsRecord record{in_.bytes().first(TlsRecord::size_at(in_.bytes().data()))};
-    const auto content = record.content().subspan(given_bytes_);
-    if (record.type() == TlsRecord::kAlert && content.size() == 2) {
-      return fail(std::string("receiving: the peer reports ") +
-                  SSL_alert_desc_string_long(static_cast<int>(content[1])));
-    }
-    if (record.type() != TlsRecord::kApplicationData) return fail("receiving: unexpected record");
-    const size_t size = std::min(content.size(), plain.size() - given);
-    std::memcpy(plain.data() + given, content.data(), size);
-    given += size;
-    given_bytes_ += size;
-    if (size < content.size()) break;
-    given_bytes_ = 0;
-    --decrypted_records_;
-    in_.pop(record.bytes.size());
+  for (size_t part = 0; given < plain.size(); given += part) {
+    if (SSL_read_ex(ssl_.get(), plain.data() + given, plain.size() - given, &part) != 1)
+      return status_after_error("receiving");
   }
   return Status::done;
 }

@@ -245,16 +245,13 @@ void RealNode::connect() {
   core->await_prepared();
 
   require_file_descriptors(config);
-  parallel_for_ =
-      std::bind_front(&net::ThreadPool::run, std::make_shared<net::ThreadPool>(usable_cores()));
   net::NodeOptions options{
       .self = place_.self,
       .nodes = config.max_nodes(),
       .job = config.name,
       .secret = place_.secret,
-      .tls = config.connections.tls,
+      .encryption = config.connections.encryption,
       .agent = place_.agent,
-      .parallel_for = parallel_for_,
       .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
   options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
   membership_store_ = membership_store_for(config, place_);
@@ -389,15 +386,16 @@ void RealNode::on_ready(const std::exception* failure) {
     locate_run();
     const std::lock_guard lock(mutex_);
     if (over_) return;
-    node_->attach(
-        *core_, *cluster_,
-        {.flags = located_run_->flags,
-         .joins_later = place_.joins_later,
-         .sending_store = place_.host.empty() ? nullptr : sending_store_,
-         .sees_run_folder = located_run_->sees_folder,
-         .after_joining_run = [this] { reserved_folder_.reset(); },
-         .before_summary = [this] { cluster_->reports_stragglers = false; },
-         .host = {parallel_for_, is_alone() ? nullptr : std::make_shared<net::MemoryFile>()}});
+    node_->attach(*core_, *cluster_,
+                  {.flags = located_run_->flags,
+                   .joins_later = place_.joins_later,
+                   .sending_store = place_.host.empty() ? nullptr : sending_store_,
+                   .sees_run_folder = located_run_->sees_folder,
+                   .after_joining_run = [this] { reserved_folder_.reset(); },
+                   .before_summary = [this] { cluster_->reports_stragglers = false; },
+                   .host = {std::bind_front(&net::ThreadPool::run,
+                                            std::make_shared<net::ThreadPool>(usable_cores())),
+                            is_alone() ? nullptr : std::make_shared<net::MemoryFile>()}});
     const Scheme& scheme = *setup_.engine().sync.scheme;
     cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
                              scheme.staleness.bounded()};

@@ -78,7 +78,6 @@ class RealNode {
   std::optional<RunFolder> reserved_folder_;
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
-  ParallelFor parallel_for_;  // shared by the links and the all-reduce
   std::optional<Node> node_;
   std::unique_ptr<net::Node> driver_;
   // The driver owns these two.
