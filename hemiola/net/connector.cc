@@ -21,6 +21,11 @@ std::string text_of_refusal(Refusal refusal) {
   return "another program answers there";
 }
 
+// A handshake with this secret fails if the purpose was changed on its way.
+std::string secret_for(const std::string& token, const Connector::Purpose& purpose) {
+  return std::string(reinterpret_cast<const char*>(&purpose), sizeof purpose) + token;
+}
+
 }  // namespace
 
 void Connector::dial(const std::string& address, const std::string& name, Purpose purpose,
@@ -88,7 +93,7 @@ void Connector::send_opening(Pending& p) {
 }
 
 // This reads nothing beyond the handshake.
-void Connector::continue_handshake(Pending& p) {
+void Connector::continue_handshake(Pending& p) const {
   Result& result = p.result;
   const size_t prefix = !result.dialled && p.handshake->awaits_hello() ? sizeof(Purpose) : 0;
   char bytes[sizeof(Purpose) + sizeof(Block)];
@@ -101,6 +106,7 @@ void Connector::continue_handshake(Pending& p) {
   std::memcpy(result.purpose.data(), p.received.data(), prefix);
   std::memcpy(&block, p.received.data() + prefix, sizeof block);
   p.received.clear();
+  p.identity.secret = secret_for(token_, result.purpose);
   const Handshake::Outcome outcome = p.handshake->on(block, false);
   if (outcome.reply) ::send(result.fd.get(), &*outcome.reply, sizeof(Block), MSG_NOSIGNAL);
   if (outcome.failed) {

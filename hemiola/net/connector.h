@@ -17,7 +17,7 @@ namespace hemiola::net {
 
 class Connector {
  public:
-  // What the dialler wants. It is sent in the clear, and its meaning is up to the callers.
+  // What the dialler wants. It is authenticated but not encrypted, and the callers define it.
   using Purpose = std::array<uint64_t, 2>;
 
   struct Result {
@@ -57,7 +57,7 @@ class Connector {
 
   void accept_waiting(Instant now);
   static void send_opening(Pending& pending);
-  static void continue_handshake(Pending& pending);
+  void continue_handshake(Pending& pending) const;
 
   const std::string token_, name_;
   Listener listener_;

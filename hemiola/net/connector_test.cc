@@ -56,6 +56,29 @@ TEST_F(Connectors, A_connection_needs_the_token_and_the_name_and_has_its_own_key
   EXPECT_NE(accepted_.key, key);
 }
 
+TEST_F(Connectors, The_purpose_cannot_be_changed_on_the_way) {
+  for (const bool is_changed : {false, true}) {
+    auto dialling = socket_pair(), accepting = socket_pair();
+    server_.dial_over(std::move(dialling.first), "", "name", {});
+    server_.accept(std::move(accepting.first), "", {});
+    const int ends[] = {dialling.second.get(), accepting.second.get()};
+    int results = 0;
+    repeat_until([&] {
+      for (const auto& result : server_.serve({})) {
+        EXPECT_EQ(result.refusal, is_changed ? Refusal::secret : Refusal::none);
+        ++results;
+      }
+      for (const int from : {0, 1}) {
+        char bytes[sizeof(Connector::Purpose) + sizeof(Block)];
+        const ssize_t got = ::recv(ends[from], bytes, sizeof bytes, 0);
+        if (got == sizeof bytes) bytes[0] = is_changed;
+        if (got > 0) ::send(ends[1 - from], bytes, static_cast<size_t>(got), MSG_NOSIGNAL);
+      }
+      return results == 2;
+    });
+  }
+}
+
 TEST_F(Connectors, A_flood_of_idle_connections_is_bounded_and_keeps_nobody_out) {
   std::vector<Fd> idle;
   const auto flood = [&] {
