@@ -1,6 +1,7 @@
 #include "hemiola/launch/secret.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -18,6 +19,8 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
+// 128 bits in hexadecimal. Whoever has seen a handshake can test guesses offline.
+constexpr size_t kMinTokenLength = 32;
 
 [[noreturn]] void refuse(const std::string& what) {
   throw Error(what + "; give every node the same `cluster.secret_file` instead");
@@ -38,10 +41,11 @@ net::Fd private_folder(const std::string& path) {
 
 std::string checked_secret(std::string secret, const std::string& source) {
   while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();
-  if (secret.size() < 16) {
-    throw Error("the secret in " + source +
-                " is shorter than 16 characters; copy that of the job, or make one with " +
-                "`openssl rand -hex 32`");
+  if (secret.size() < kMinTokenLength) {
+    throw Error(
+        fmt::format("the token in {} has fewer than {} characters, so it could be guessed; copy "
+                    "that of the job, or make one with `openssl rand -hex 32`",
+                    source, kMinTokenLength));
   }
   return secret;
 }

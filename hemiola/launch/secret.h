@@ -8,7 +8,7 @@ namespace hemiola {
 // 32 random bytes.
 std::string random_secret();
 
-// Throws Error unless only its owner has access to the file and the secret has at least 16 bytes.
+// Throws Error unless only its owner has access to the file and the secret has at least 32 bytes.
 std::string read_secret_file(const std::string& file);
 
 // The token in `file` or, if that is empty, in HEMIOLA_TOKEN; empty if there is none. It removes

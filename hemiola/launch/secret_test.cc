@@ -78,21 +78,21 @@ TEST(Secret, A_folder_that_others_may_have_prepared_is_refused) {
 
 TEST(Secret, A_user_supplied_secret_file_must_be_long_enough_and_private) {
   const test::TempFolder folder;
-  const std::string file = folder.write("secret", "0123456789abcdef\n");
+  const std::string file = folder.write("secret", "0123456789abcdef0123456789abcdef\n");
   ::chmod(file.c_str(), 0644);
   expect_error_containing("chmod 600", [&] { read_secret_file(file); });
   ::chmod(file.c_str(), 0600);
-  EXPECT_EQ(read_secret_file(file), "0123456789abcdef");
-  folder.write("secret", "short");
-  expect_error_containing("shorter than 16", [&] { read_secret_file(file); });
+  EXPECT_EQ(read_secret_file(file), "0123456789abcdef0123456789abcdef");
+  folder.write("secret", std::string(31, 'a') + "\n");
+  expect_error_containing("`openssl rand -hex 32`", [&] { read_secret_file(file); });
   expect_error_containing("/no/such/file", [&] { read_secret_file("/no/such/file"); });
 }
 
 TEST(Secret, The_token_is_taken_out_of_the_environment) {
-  ::setenv("HEMIOLA_TOKEN", "short", 1);
+  ::setenv("HEMIOLA_TOKEN", "my-training-202701", 1);
   EXPECT_THROW(take_token(""), Error);
-  ::setenv("HEMIOLA_TOKEN", "0123456789abcdef\n", 1);
-  EXPECT_EQ(take_token(""), "0123456789abcdef");
+  ::setenv("HEMIOLA_TOKEN", "0123456789abcdef0123456789abcdef\n", 1);
+  EXPECT_EQ(take_token(""), "0123456789abcdef0123456789abcdef");
   EXPECT_EQ(take_token(""), "");
 }
 

@@ -138,7 +138,7 @@ def test_strangers_get_nothing_and_keep_nobody_out(network, fleet):
     fleet.listen()
     a, b, stranger = network.public("a"), network.behind_nat("b"), network.public("stranger")
     first = fleet.add(a, "--port=7001")
-    assert exit_codes(fleet.join(stranger, token="not the token of this job")) == [1]
+    assert exit_codes(fleet.join(stranger, token=fleet.token[::-1])) == [1]
     assert notes("starts") == ["a"] and not os.listdir(stranger.disk)
 
     flood = subprocess.Popen([*stranger.enter, sys.executable, "-c", FLOOD, f"{a.address}:7001",

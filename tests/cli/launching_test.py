@@ -251,7 +251,7 @@ def test_machines_join_with_an_address_and_the_token_that_the_launcher_has_made(
                              "--min-nodes=3", "--out=out")]
     try:
         assert "out/.fleet/token" in next(line for line in started[0].stderr if "token" in line)
-        assert "token" in hemiola.refused("join", address, env={"HEMIOLA_TOKEN": "wrong" * 4})
+        assert "token" in hemiola.refused("join", address, env={"HEMIOLA_TOKEN": "wrong" * 8})
         started += [hemiola.start("join", address, f"--token-file={token}"),
                     hemiola.start("join", address, env={"HEMIOLA_TOKEN": token.read_text()})]
         stderr = [process.communicate(timeout=120)[1] for process in started]

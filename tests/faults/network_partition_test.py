@@ -67,7 +67,7 @@ class Cluster:
         self.folder = hemiola.folder
         (self.folder / "job.toml").write_text("")
         secret = self.folder / "secret"
-        secret.write_text("a secret of this test")
+        secret.write_text(os.urandom(32).hex())
         secret.chmod(0o600)
         self.nodes = []
         for n, namespace in enumerate(NAMESPACES):
