@@ -64,6 +64,7 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       errors_(STDERR_FILENO),
       events_(events_file_.get()) {
   raise_limit_of_open_files();
+  files_.forget_token_unless(token_);
   files_.save(roster_.to_save());
   if (!options.listen.empty()) print_how_to_join();
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");

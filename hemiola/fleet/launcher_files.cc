@@ -53,6 +53,11 @@ std::string LauncherFiles::token_file() const {
   return path;
 }
 
+void LauncherFiles::forget_token_unless(const std::string& current) const {
+  const std::string path = folder_ + "/token", stored = read_regular_file(path);
+  if (stored.substr(0, stored.find_first_of("\r\n")) != current) ::unlink(path.c_str());
+}
+
 SavedAttempt LauncherFiles::load() const {
   return decode_as<SavedAttempt>(read_regular_file(folder_ + "/attempt")).value_or(SavedAttempt{});
 }

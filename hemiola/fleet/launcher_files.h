@@ -24,6 +24,8 @@ class LauncherFiles {
   const std::string& mark() const { return mark_; }
   // Makes the token if the run has none yet.
   std::string token_file() const;
+  // A token that the user has replaced must not be valid again at a later resume.
+  void forget_token_unless(const std::string& current) const;
 
   SavedAttempt load() const;
   // A failure only causes a warning, because the nodes restore a membership that was lost.

@@ -262,6 +262,25 @@ def test_machines_join_with_an_address_and_the_token_that_the_launcher_has_made(
             kill_and_wait(process)
 
 
+def test_a_resume_with_a_new_token_shuts_out_the_old_one_for_good(hemiola):
+    address, tokens = f"127.0.0.1:{free_port()}", []
+    for given in {}, {"HEMIOLA_TOKEN": os.urandom(32).hex()}, {}:
+        epochs = hemiola.epochs_done("out")
+        launcher = hemiola.start("train", hemiola.job, *LONG, f"--listen={address}", "--out=out",
+                                 "--resume=auto", "--quiet", env=given)
+        try:
+            wait_until(lambda epochs=epochs: hemiola.epochs_done("out") > epochs,
+                       while_running=[launcher])
+            for old in tokens:
+                assert "another token" in hemiola.refused("join", address, env=old)
+            tokens.append(given or
+                          {"HEMIOLA_TOKEN": (hemiola.folder / "out/.fleet/token").read_text()})
+            launcher.terminate()
+            assert launcher.wait(60) == 130
+        finally:
+            kill_and_wait(launcher)
+
+
 # ---- ssh
 
 FAKE_SSH = """#!/bin/sh
