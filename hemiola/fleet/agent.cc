@@ -314,8 +314,9 @@ class Agent {
   void pass_on_output() {
     Printed printed = output_.take(
         {{copy_of_resumed(), resumed_from_}, {workspace_->path(), welcome_.run_folder}});
-    own_output_.write(printed.output);
-    own_errors_.write(printed.errors);
+    // The nodes may quote their peers.
+    own_output_.write(safe_for_terminal(printed.output));
+    own_errors_.write(safe_for_terminal(printed.errors));
     if (printed.fields() != Printed().fields()) unsent_.push_back(std::move(printed));
     // Without a launcher this drops the oldest.
     for (; unsent_.size() > (is_attached_ ? 0 : kMaxUnsentPrints); unsent_.pop_front())

@@ -323,9 +323,9 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
   if (auto* status = std::get_if<Status>(&message)) {
     on_status(from, std::move(*status), now);
   } else if (const auto* printed = std::get_if<Printed>(&message)) {
-    events_.write(printed->events);
-    output_.write(printed->output);
-    errors_.write(printed->errors);
+    events_.write(safe_for_terminal(printed->events));
+    output_.write(safe_for_terminal(printed->output));
+    errors_.write(safe_for_terminal(printed->errors));
   } else if (from.machine == 0) {
     from.channel.fail("it has not said who it is");
   } else if (const auto* proposal = std::get_if<Proposal>(&message)) {

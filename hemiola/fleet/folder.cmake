@@ -1,2 +1,2 @@
-hemiola_folder(fleet launch config storage net io core)
+hemiola_folder(fleet launch config storage record net io core)
 hemiola_rarely_runs(fleet)

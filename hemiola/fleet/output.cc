@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/io/untrusted.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -15,6 +16,24 @@ namespace {
 constexpr size_t kMaxQueuedOutputBytes = 16 << 20;
 
 }  // namespace
+
+// A sequence that is split between two calls is defused by the first.
+std::string safe_for_terminal(std::string_view text) {
+  std::string safe;
+  while (!text.empty()) {
+    size_t size = std::min(text.find_first_of("\r\x1b", 1), text.size());
+    if (text[0] == '\r') {
+      safe += text.substr(0, size = 1);
+    } else if (text.starts_with("\x1b[")) {  // colours, for example, which would litter the text
+      size = std::min(text.find_first_not_of("0123456789;?", 2), size - 1) + 1;
+      if (text.starts_with("\x1b[K")) safe += text.substr(0, size);
+    } else {
+      safe += replace_control_characters(std::string(text.substr(0, size)));
+    }
+    text.remove_prefix(size);
+  }
+  return safe;
+}
 
 void WriteQueue::write(std::string_view bytes) {
   if (fd_ >= 0 && bytes_.size() < kMaxQueuedOutputBytes) bytes_ += bytes;

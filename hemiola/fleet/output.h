@@ -8,6 +8,10 @@
 
 namespace hemiola::fleet {
 
+// Leaves text that came from another machine only the control of its own line, for progress bars:
+// carriage returns, and erasing to the end of the line.
+std::string safe_for_terminal(std::string_view text);
+
 // Writes to a descriptor that other processes may share. It drops what is too much to keep.
 class WriteQueue {
  public:

@@ -7,15 +7,32 @@
 #include "hemiola/io/publish.h"
 #include "hemiola/io/untrusted.h"
 #include "hemiola/launch/run_identity.h"
+#include "hemiola/launch/this_process.h"
+#include "hemiola/record/page.h"
 #include "hemiola/storage/run_files.h"
 #include "hemiola/storage/run_folder.h"
 
 namespace hemiola::fleet {
+namespace {
+
+// A page from a machine could contain any script.
+void render_report(const std::string& run) try {
+  remove_report(run);
+  const record::ReportedRun reported{run, record::read_record(run)};
+  const record::RunFacts& facts = reported.record.facts;
+  if (facts.state != record::RunFacts::State::running || !facts.failure.empty())
+    write_file_of_run(run, record::kReportFile, record::report_page({reported}));
+} catch (const Error& error) {
+  print_notice(std::string("cannot write the run's report: ") + error.what());
+}
+
+}  // namespace
 
 bool is_reserved(const std::string& name) {
   const std::string first = name.substr(0, name.find('/'));
   return first.starts_with('.') || first == "checkpoints" || first == "model" || first == "lock" ||
-         first == "launcher" || first == "job.toml" || first == "checkpoint-host";
+         first == "launcher" || first == "job.toml" || first == "checkpoint-host" ||
+         first == record::kReportFile;
 }
 
 Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of)
@@ -52,6 +69,7 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
   require_inside(run_, offer);
   if (sender == Role::other || (sender == Role::earlier_leader && is_there(run_ + "/" + name)))
     return {};
+  if (name == record::kRecordFile) return {run_, "", run_, [this] { render_report(run_); }};
   return {run_ / folder, offer.manifest, run_};
 }
 
@@ -93,7 +111,9 @@ std::deque<OutgoingFiles> Results::files_to_resume(const ResumeFlags& resume) co
   if (has_model(earlier) && has_checkpoint(earlier))
     files.push_back(OutgoingFiles::folder(earlier + "/model", ".earlier/model", false));
   if (has_model(run_)) files.push_back(OutgoingFiles::folder(run_ + "/model", "model"));
-  for (const char* name : kReportFiles) {
+  std::vector<std::string> names(std::begin(kReportFiles), std::end(kReportFiles));
+  names.emplace_back(record::kReportFile);
+  for (const std::string& name : names) {
     if (is_regular_file(run_ + "/" + name))
       files.push_back(OutgoingFiles::file(run_ + "/" + name, name));
   }

@@ -14,8 +14,7 @@
 namespace hemiola::fleet {
 
 // The leader's files beside checkpoints and model, in the order in which they are sent.
-inline constexpr const char* kReportFiles[] = {"metrics.jsonl", "record.json", "report.html",
-                                               "summary.json"};
+inline constexpr const char* kReportFiles[] = {"metrics.jsonl", "record.json", "summary.json"};
 // Where a machine gets the checkpoint to resume from: in the layout of a run, because a built-in
 // model also reads the model beside it.
 inline constexpr const char* kResumedCheckpoint = ".earlier/checkpoints/resumed";

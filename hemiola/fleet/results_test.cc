@@ -192,7 +192,8 @@ TEST_F(Uploads, A_malicious_leader_writes_neither_outside_the_run_nor_into_reser
        Names{"", "..", "../outside/a", launcher_.path("outside/a"), "link/a", {"lock\0", 5}}) {
     for (const char* folder : {"", "files"}) add(folder, name);
   }
-  for (const char* name : {"lock", "launcher", "job.toml", "model", "checkpoints", ".fleet"})
+  for (const char* name :
+       {"lock", "launcher", "job.toml", "model", "checkpoints", ".fleet", "report.html"})
     add("", name);
   offers.push_back(
       {1, "checkpoints", {{"../../lock", 1}}, to_json(manifest_of(2, 1, {"../../lock", 1}))});

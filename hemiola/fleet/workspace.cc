@@ -153,8 +153,8 @@ void Workspace::on(const Answer& answer, Instant now) {
   }
   const std::string& name = queue_.front().name;
   sent_versions_[name] = sending_version_;
-  // With a new checkpoint the launcher drops these two as outdated.
-  if (name == "checkpoints") sent_versions_["report.html"] = sent_versions_["summary.json"] = 0;
+  // With a new checkpoint the launcher drops the report and the summary as outdated.
+  if (name == "checkpoints") sent_versions_["record.json"] = sent_versions_["summary.json"] = 0;
   finish(answer.error);
 }
 
@@ -185,7 +185,7 @@ IncomingFiles::Place Workspace::place_for(const Offer& offer) {
 void Workspace::remove() {
   if (is_shared() || is_uploading()) return;
   std::error_code ignored;
-  for (const char* name : {"checkpoints", "model", ".earlier", kInputsFolder})
+  for (const char* name : {"checkpoints", "model", "report.html", ".earlier", kInputsFolder})
     fs::remove_all(path_ + "/" + name, ignored);
   for (const char* name : kReportFiles) fs::remove(path_ + "/" + name, ignored);
   fs::remove(lock_path_, ignored);

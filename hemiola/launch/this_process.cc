@@ -16,6 +16,7 @@
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/types.h"
 #include "hemiola/error.h"
+#include "hemiola/io/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -88,7 +89,7 @@ std::string host_name() {
 // On a terminal this first erases the current line, which may hold a node's progress display.
 void print_notice(const std::string& line) {
   std::fprintf(stderr, "%shemiola: %s\n", ::isatty(STDERR_FILENO) == 1 ? "\r\x1b[K" : "",
-               line.c_str());
+               replace_control_characters(line).c_str());
 }
 
 InterceptedSignals::InterceptedSignals() {

@@ -26,7 +26,7 @@ void raise_limit_of_open_files();
 // Raises SIGRTMAX - 1 if it has a handler. That of the Python package prints all threads' stacks.
 void request_stack_trace();
 
-// Prints "hemiola: LINE" on standard error.
+// Prints "hemiola: LINE" on standard error, without control characters: it may quote a peer.
 void print_notice(const std::string& line);
 
 // Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 for good, so that a process that has children can

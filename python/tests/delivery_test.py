@@ -1,11 +1,10 @@
 """The frameworks' output folders reach a launcher that does not see the machine's disk."""
 
 import contextlib
-import sys
 from pathlib import Path
 
 import pytest
-from fleets import PORT, Fleet, exit_codes
+from fleets import Fleet
 from network import Network
 
 TRAINER = """
@@ -49,11 +48,8 @@ def output_in(folder):
 @pytest.mark.parametrize("script", [TRAINER, LIGHTNING, ACCELERATE],
                          ids=["trainer", "lightning", "accelerate"])
 def test_the_launcher_gets_what_is_saved_and_drops_the_rotated_checkpoints(script):
-    program = ["env", f"PYTHONPATH={Path(__file__).parent}", sys.executable, "-c", script]
     with contextlib.closing(Network()) as network:
         home, machine = network.public("launcher"), network.public("a")
         fleet = Fleet(home)
-        launcher = fleet.start(home, "run", f"--listen={PORT}", "-n", "0", "--out=run", *program)
-        agent = fleet.start(machine, "join", f"{home.address}:{PORT}", *program)
-        assert exit_codes(launcher, agent) == [0, 0], Path("launcher.log").read_text()
+        assert fleet.run_script(machine, script) == [0, 0], Path("launcher.log").read_text()
         assert output_in(fleet.run / "files") == output_in(machine.disk) != {}

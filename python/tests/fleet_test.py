@@ -150,6 +150,28 @@ def test_strangers_get_nothing_and_keep_nobody_out(network, fleet):
     assert fleet.finish(first, second)["nodes_lost"] == 0
 
 
+HOSTILE = r"""
+import glob, sys, hemiola
+run = hemiola.join()
+for epoch in run.epochs(2):
+    print("\x1b]52;c;aGk=\a")
+    run.log(**{"\x1b[2J": 1})
+    assert epoch == 0 or sys.argv[1] == "0", "\x1b]0;title\a"
+run.finish()
+report, = glob.glob("runs/.joined/*/report.html")
+open(report, "a").write("<script>/* foreign */</script>")
+"""
+
+
+@pytest.mark.parametrize("code", [0, 1])
+def test_a_machine_controls_neither_the_terminal_nor_the_report(network, fleet, code):
+    assert fleet.run_script(network.public("a"), HOSTILE, str(code)) == [code] * 2
+    for command in "inspect", "report":
+        assert "/* foreign */" not in (fleet.run / "report.html").read_text()
+        exit_codes(fleet.start(fleet.home, command, "run"))
+    assert "aGk=" in log_of(fleet.home) and not {"\x1b", "\a"} & set(log_of(fleet.home))
+
+
 def test_a_machine_with_other_arguments_causes_a_warning_on_both_sides(network, fleet):
     fleet.listen()
     fleet.add(a := network.public("a"))

@@ -62,6 +62,13 @@ class Fleet:
         self.wait_for_training(machine)
         return agent
 
+    def run_script(self, machine, *script):
+        """Runs another program on one machine, and returns both exit codes."""
+        self._program = ["env", f"PYTHONPATH={Path(__file__).parent}", sys.executable, "-c",
+                         *script]
+        self.listen()
+        return exit_codes(self.launcher, self.join(machine))
+
     def events(self, kind, **fields):
         return events_in(self.home.disk / "events", kind, **fields)
 
