@@ -152,10 +152,10 @@ void Fleet::end(JobPolicy::Result& result) {
   owes_first_files_ = false;
   const bool has_succeeded =
       result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
-  if (result.exit_code == kDoneStatus && !refusal_.empty()) {
+  if (has_succeeded && !refusals_.empty()) {
     result = {kFailedStatus,
-              {{ErrorCode::invalid_input,
-                "a result is missing: " + refusal_ + "; correct that, and --resume"}}};
+              {{ErrorCode::invalid_input, "a result is missing: " + refusals_.begin()->second +
+                                              "; correct that, and --resume"}}};
     return;
   }
   if (has_succeeded && !roster_.has_results()) {
@@ -338,7 +338,9 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
   } else if (const auto* offer = std::get_if<Offer>(&message)) {
     answer(from, from.incoming.on(*offer), now);
   } else if (const auto* chunk = std::get_if<Chunk>(&message)) {
-    answer(from, from.incoming.on(*chunk), now);
+    const auto last = from.incoming.on(*chunk);
+    if (last && last->error.empty()) refusals_.erase(from.incoming.offer().target());
+    answer(from, last, now);
   } else if (const auto* reply = std::get_if<Answer>(&message)) {
     on_answer(from, *reply);
   }
@@ -375,8 +377,12 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
   if (!answer) return;
   to.send(*answer);
   if (answer->wants_chunks) return;
-  if (!answer->error.empty()) notice("cannot store a result: " + answer->error);
-  if (!answer->error.empty() && !answer->may_retry) refusal_ = answer->error;
+  if (!answer->error.empty()) {
+    notice(fmt::format("cannot store a result of {}: {}",
+                       roster_.has(to.machine) ? roster_.status_of(to.machine).name : to.address,
+                       answer->error));
+    if (!answer->may_retry) refusals_[to.incoming.offer().target()] = answer->error;
+  }
   disk_fails_since_ =
       answer->may_retry ? std::optional(disk_fails_since_.value_or(now)) : std::nullopt;
   if (disk_fails_since_ && now - *disk_fails_since_ > config_.cluster.patience &&

@@ -97,7 +97,8 @@ class Fleet final : public Machines {
   std::optional<Instant> lacks_machines_since_;
   bool owes_first_files_ = false;  // node 0's machine still lacks the checkpoint or the inputs
   std::optional<Instant> disk_fails_since_;
-  std::string refusal_;  // why a file was not stored, and will not be sent again
+  // Why results were not stored, by their path, until a later version is.
+  std::map<std::string, std::string> refusals_;
   bool has_news_ = false;
 };
 

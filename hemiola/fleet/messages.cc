@@ -10,6 +10,7 @@ constexpr uint32_t kMaxListLength = 1 << 16;
 
 auto fields_of(auto& message) { return message.fields(); }
 auto fields_of(WorkItem& item) { return std::tie(item.name, item.detail); }
+auto fields_of(StoredFile& file) { return std::tie(file.name, file.bytes, file.crc32); }
 auto fields_of(NodeOutcome& o) { return std::tie(o.status, o.code, o.reason); }
 auto fields_of(ProcessState& p) {
   NodeReport& r = p.report;

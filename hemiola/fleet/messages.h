@@ -12,6 +12,7 @@
 
 #include "hemiola/core/membership.h"
 #include "hemiola/launch/process_state.h"
+#include "hemiola/storage/manifest.h"
 
 namespace hemiola::fleet {
 
@@ -118,20 +119,17 @@ struct Segment {
 
 // Files for one folder (transfer.h). A new offer cancels the previous one.
 struct Offer {
-  struct File {
-    std::string name;
-    uint64_t bytes = 0;
-    auto fields() { return std::tie(name, bytes); }
-    bool operator==(const File&) const = default;
-  };
   uint64_t id = 0;
-  std::string folder;  // within the run's folder
-  std::vector<File> files;
-  std::string manifest;  // of a checkpoint or model
+  std::string folder;             // within the run's folder
+  std::vector<StoredFile> files;  // with checksums if there is a manifest
+  std::string manifest;           // of a checkpoint or model
   // Of a single file: its path and file_version() at the sender.
   std::string source;
   uint64_t version = 0;
   bool removes = false;  // the program has deleted that file
+  std::string target() const {
+    return manifest.empty() && !files.empty() ? folder + "/" + files[0].name : folder;
+  }
   auto fields() { return std::tie(id, folder, files, manifest, source, version, removes); }
 };
 

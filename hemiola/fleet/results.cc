@@ -52,8 +52,8 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
     if (offer.removes) throw Error("a checkpoint or model cannot be removed");
     // A manifest names only files beside it.
     const Manifest manifest = parse_manifest(offer.manifest, "the manifest");
-    if (offer.files != files_in_manifest(manifest))
-      throw Error("the files differ from their manifest");
+    if (offer.files != manifest.files())
+      throw Error("the files for " + offer.folder + " differ from their manifest");
     if (folder == "checkpoints" && manifest.sequence > 0) return place_for_checkpoint(manifest);
     if (folder != "model") throw Error("the files are neither a checkpoint nor a model");
   } else {

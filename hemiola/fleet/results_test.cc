@@ -7,6 +7,7 @@
 #include "hemiola/fleet/launcher_files.h"
 #include "hemiola/fleet/workspace.h"
 #include "hemiola/io/publish.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/io/untrusted.h"
 
@@ -40,8 +41,9 @@ class Uploads : public testing::Test {
   std::string save(uint32_t number, uint32_t progress, const std::string& rows = "rows") {
     const std::string folder =
         workspace_->path() + (number == 0 ? "/model" : "/checkpoints/" + checkpoint_name(number));
-    Manifest manifest = manifest_of(number, progress, {"t.0.safetensors", rows.size()});
-    manifest.tables[0].names = {"names.t.txt", rows.size()};
+    const uint32_t checksum = crc32(std::as_bytes(std::span(rows)));
+    Manifest manifest = manifest_of(number, progress, {"t.0.safetensors", rows.size(), checksum});
+    manifest.tables[0].names = {"names.t.txt", rows.size(), checksum};
     for (const StoredFile& file : manifest.files()) write(folder + "/" + file.name, rows);
     write(folder + "/manifest.json", to_json(manifest));
     return folder;
@@ -143,6 +145,21 @@ TEST_F(Uploads, The_checkpoint_that_is_furthest_in_training_wins_whatever_its_nu
   after(7, 70);
   EXPECT_EQ(overtaken.on(Chunk{"x"}).value().error, "");
   EXPECT_EQ(checkpoints(), (Checkpoints{{6, 60}, {7, 70}}));
+}
+
+TEST_F(Uploads, A_damaged_checkpoint_or_model_displaces_nothing) {
+  for (const uint32_t number : {0, 1, 2}) save(number, number), upload();
+  const auto before = launchers_disk();
+  for (const char* name : {"/t.0.safetensors", "/names.t.txt"}) {
+    for (const char* damage : {"rowz", "row", ""}) {
+      for (const uint32_t number : {0, 3}) write(save(number, 3) + name, damage);
+      upload();
+      EXPECT_EQ(launchers_disk(), before);
+    }
+  }
+  save(4, 4);
+  upload();
+  EXPECT_EQ(checkpoints(), (Checkpoints{{2, 2}, {4, 4}}));
 }
 
 TEST_F(Uploads, An_earlier_leader_only_adds_files_and_other_machines_not_even_that) {

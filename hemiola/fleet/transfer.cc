@@ -9,6 +9,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/io/publish.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/io/untrusted.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -40,7 +41,7 @@ void require_written(bool ok, const std::string& path) {
 
 // The folders that are then empty go too.
 void remove_offered_files(const Offer& offer, const IncomingFiles::Place& place) {
-  for (const Offer::File& file : offer.files) ::unlink((place.folder + "/" + file.name).c_str());
+  for (const StoredFile& file : offer.files) ::unlink((place.folder + "/" + file.name).c_str());
   std::filesystem::path folder = place.folder;
   while (folder != place.scratch && ::rmdir(folder.c_str()) == 0) folder = folder.parent_path();
 }
@@ -61,19 +62,12 @@ uint64_t file_version(const std::string& path) {
   return mix(mix(info.st_ino, info.st_size), info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
 }
 
-std::vector<Offer::File> files_in_manifest(const Manifest& manifest) {
-  std::vector<Offer::File> files;
-  for (const StoredFile& file : manifest.files()) files.push_back({file.name, file.bytes});
-  return files;
-}
-
-uint64_t OutgoingFiles::add(const std::string& path, const std::string& name) {
+uint64_t OutgoingFiles::add(const std::string& path) {
   net::Fd fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
   struct stat info {};
   if (!fd || ::fstat(fd.get(), &info) != 0)
     throw Error("cannot read " + path + ": " + error_text(errno));
   const auto bytes = static_cast<uint64_t>(info.st_size);
-  offer_.files.push_back({name, bytes});
   if (bytes > 0) unsent_.emplace_back(std::move(fd), bytes);
   return bytes;
 }
@@ -85,7 +79,7 @@ OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& na
                   .folder = target.parent_path(),
                   .source = path,
                   .version = file_version(path)};
-  files.add(path, target.filename());
+  files.offer_.files = {{target.filename(), files.add(path)}};
   return files;
 }
 
@@ -104,13 +98,11 @@ OutgoingFiles OutgoingFiles::folder(const std::string& path, const std::string& 
   OutgoingFiles files;
   const std::string text = read_regular_file(manifest_in(path));
   files.offer_ = {.id = random_id(), .folder = name, .manifest = text};
-  bool is_intact = true;
-  for (const auto& [file, bytes] : files_in_manifest(parse_manifest(text, manifest_in(path)))) {
-    if (with_tensors || !file.ends_with(".safetensors"))
-      is_intact &= files.add(path + "/" + file, file) == bytes;
+  for (const StoredFile& file : parse_manifest(text, manifest_in(path)).files()) {
+    if (!with_tensors && file.name.ends_with(".safetensors")) continue;
+    files.offer_.files.push_back({file.name, files.add(path + "/" + file.name), file.crc32});
   }
-  if (!is_intact || text != read_regular_file(manifest_in(path)))
-    throw Error(path + " differs from its manifest");
+  if (text != read_regular_file(manifest_in(path))) throw Error(path + " is being replaced");
   return files;
 }
 
@@ -139,7 +131,7 @@ void require_inside(const std::string& root, const Offer& offer) {
     if (path.size() + 1 + NAME_MAX >= PATH_MAX) throw Error("the path of a file is too long");
     if (is_regular_file(path)) throw Error(replace_control_characters(path) + " is no folder");
   }
-  for (const Offer::File& file : offer.files) {
+  for (const StoredFile& file : offer.files) {
     require_plain_name(file.name);
     const std::string target = path + "/" + file.name;
     if (std::error_code ignored; std::filesystem::is_directory(target, ignored))
@@ -183,6 +175,7 @@ std::optional<Answer> IncomingFiles::advance(const std::function<void()>& step) 
 // In the staging folder the files are only numbered.
 void IncomingFiles::append(std::string_view bytes) {
   if (bytes.size() > missing_bytes_) throw Error("a file is longer than announced");
+  if (!bytes.empty()) checksums_.back() = crc32(std::as_bytes(std::span(bytes)), checksums_.back());
   while (!bytes.empty()) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
     require_written(written > 0, folder_of(staging_));
@@ -191,16 +184,26 @@ void IncomingFiles::append(std::string_view bytes) {
     if (missing_bytes_ % kSyncBytes < kChunkBytes)
       require_written(::fdatasync(file_.get()) == 0, folder_of(staging_));
   }
-  for (; missing_bytes_ == 0 && next_file_ < offer_.files.size(); ++next_file_) {
-    const std::string path = fmt::format("{}/{}", staging_, next_file_);
+  for (; missing_bytes_ == 0 && checksums_.size() < offer_.files.size(); checksums_.push_back(0)) {
+    const std::string path = fmt::format("{}/{}", staging_, checksums_.size());
     file_ = net::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
     require_written(static_cast<bool>(file_), folder_of(staging_));
-    missing_bytes_ = offer_.files[next_file_].bytes;
+    missing_bytes_ = offer_.files[checksums_.size()].bytes;
+  }
+}
+
+void IncomingFiles::verify() const {
+  for (size_t n = 0; n < offer_.files.size(); ++n) {
+    if (checksums_[n] == offer_.files[n].crc32) continue;
+    throw Error(fmt::format(
+        "{} for {} does not match its checksum, so the sender's disk or memory may be faulty",
+        offer_.files[n].name, offer_.folder));
   }
 }
 
 void IncomingFiles::move_to(const Place& place) {
   if (place.folder.empty()) return;
+  if (!offer_.manifest.empty()) verify();
   make_folders(place.folder, disk());
   if (!place.manifest.empty()) remove_listed_files(place.folder);
   for (size_t n = 0; n < offer_.files.size(); ++n) {
@@ -215,7 +218,8 @@ void IncomingFiles::move_to(const Place& place) {
 
 void IncomingFiles::discard() {
   file_.reset();
-  next_file_ = missing_bytes_ = 0;
+  checksums_.clear();
+  missing_bytes_ = 0;
   std::error_code ignored;
   if (!staging_.empty()) std::filesystem::remove_all(std::exchange(staging_, {}), ignored);
 }

@@ -1,5 +1,6 @@
 // Sends files over a channel: Offer, Answer, Chunks, Answer. The receiver collects them in a folder
-// of its own and then moves them into place, a manifest last. A broken transfer starts again.
+// of its own, verifies them against their manifest, and moves them into place, the manifest last.
+// A broken transfer starts again.
 #pragma once
 
 #include <deque>
@@ -7,19 +8,16 @@
 
 #include "hemiola/fleet/messages.h"
 #include "hemiola/net/socket.h"
-#include "hemiola/storage/manifest.h"
 
 namespace hemiola::fleet {
 
 // Changes whenever the file does, and is the same on machines that share it. 0 if there is none.
 uint64_t file_version(const std::string& path);
 
-std::vector<Offer::File> files_in_manifest(const Manifest& manifest);
-
 // It keeps the files open, so that a slow transfer outlasts their removal.
 class OutgoingFiles {
  public:
-  // These throw Error if a file is missing, or differs from the manifest.
+  // These throw Error if a file is missing.
   static OutgoingFiles file(const std::string& path, const std::string& name);
   static OutgoingFiles removal(const std::string& name);
   // A checkpoint or model.
@@ -33,7 +31,7 @@ class OutgoingFiles {
   std::optional<Chunk> next_chunk();
 
  private:
-  uint64_t add(const std::string& path, const std::string& name);
+  uint64_t add(const std::string& path);  // returns its size
 
   Offer offer_;
   std::deque<std::pair<net::Fd, uint64_t>> unsent_;  // with the bytes that are left
@@ -63,6 +61,8 @@ class IncomingFiles {
   std::optional<Answer> on(const Offer& offer);
   std::optional<Answer> on(const Chunk& chunk);
 
+  const Offer& offer() const { return offer_; }  // the latest
+
   // Removes what killed processes have left in a Place::scratch.
   static void clean(const std::string& scratch);
 
@@ -70,15 +70,16 @@ class IncomingFiles {
   // Calls `step`, and returns the last answer if the transfer is then over.
   std::optional<Answer> advance(const std::function<void()>& step);
   void append(std::string_view bytes);
+  void verify() const;
   void move_to(const Place& place);
   void discard();
 
   const Choose choose_;
   Offer offer_;
   std::string staging_;  // empty unless a transfer is under way
-  size_t next_file_ = 0;
   net::Fd file_;
-  uint64_t missing_bytes_ = 0;  // of file_
+  uint64_t missing_bytes_ = 0;       // of file_
+  std::vector<uint32_t> checksums_;  // of the files that have begun
 };
 
 }  // namespace hemiola::fleet

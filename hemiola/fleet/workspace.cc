@@ -174,7 +174,7 @@ IncomingFiles::Place Workspace::place_for(const Offer& offer) {
     if (!offer.manifest.empty()) {
       sent_versions_[offer.folder] = file_version(folder / kManifestFile);
     } else {
-      for (const Offer::File& file : offer.files)
+      for (const StoredFile& file : offer.files)
         sent_versions_[file.name] = file_version(folder / file.name);
     }
   };

@@ -193,6 +193,21 @@ def test_a_result_that_cannot_be_stored_fails_the_job_and_stays_on_its_machine(n
     assert list(a.disk.rglob("model/manifest.json"))
 
 
+def test_a_damaged_checkpoint_is_named_and_made_up_for_by_the_next(network, fleet):
+    fleet.listen("checkpoint.every=1 epochs")
+    agent = fleet.add(a := network.public("a"))
+
+    def is_refused():
+        for state in a.disk.glob("runs/.joined/*/checkpoints/*/state.bin"):
+            with contextlib.suppress(OSError), open(state, "r+b") as file:
+                file.write(b"oops")
+        return "cannot store a result of a: state.bin" in log_of(fleet.home)
+
+    fleet.wait_until(is_refused)
+    fleet.wait_for_training(a)
+    fleet.finish(agent)
+
+
 def test_a_launcher_is_restarted_before_the_run_has_any_result(network, fleet):
     (a := network.public("a")).shell("touch loading")
     fleet.listen()

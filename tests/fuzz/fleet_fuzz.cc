@@ -7,6 +7,7 @@
 #include "hemiola/fleet/roster.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/io/temp_folder.h"
 
 namespace {
@@ -28,7 +29,8 @@ Offer offer_from(FuzzedDataProvider& in) {
   Offer offer{1, path_from(in), {{path_from(in), in.ConsumeIntegralInRange(0u, 2u)}}};
   if (in.ConsumeBool()) {
     offer.folder = in.ConsumeBool() ? "checkpoints" : "model";
-    const Shard shard{{offer.files[0].name, offer.files[0].bytes}, 1};
+    offer.files[0].crc32 = crc32(std::as_bytes(std::span("xx", offer.files[0].bytes)));
+    const Shard shard{offer.files[0], 1};
     offer.manifest = to_json({.tables = {{.name = "t", .rows = 1, .columns = 1, .shards = {shard}}},
                               .sequence = in.ConsumeIntegral<uint32_t>(),
                               .clock = in.ConsumeIntegral<uint8_t>()});
@@ -82,7 +84,7 @@ class Disk {
   // An escape is caught before it can harm this machine.
   IncomingFiles::Place place_for(const Offer& offer) const {
     const auto place = results_.place_for(offer, Role::leader);
-    for (const Offer::File& file : offer.files) {
+    for (const StoredFile& file : offer.files) {
       const std::string target = fs::path(place.folder + "/" + file.name).lexically_normal();
       HEMIOLA_CHECK(place.folder.empty() || target.starts_with(root_.path("run/")));
     }
