@@ -126,7 +126,7 @@ struct Offer {
   // Of a single file: its path and file_version() at the sender.
   std::string source;
   uint64_t version = 0;
-  bool removes = false;  // the program has deleted that file
+  bool removes = false;  // see Workspace::withdraw()
   std::string target() const {
     return manifest.empty() && !files.empty() ? folder + "/" + files[0].name : folder;
   }

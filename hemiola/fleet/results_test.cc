@@ -293,6 +293,37 @@ TEST_F(Uploads, A_program_waits_for_its_files_which_leave_out_links_and_hidden_o
   EXPECT_EQ(names_in(run_ + "/out").size(), 1u);
 }
 
+TEST_F(Uploads, Delivered_files_stay_even_if_the_program_deletes_them_before_they_are_sent) {
+  for (const std::string name : {"out/1", "out/2"}) {
+    write(machine_.path(name), name);
+    workspace_->deliver(machine_.path("out"), {});
+    fs::remove(name);
+    upload(1);
+    upload();
+  }
+  workspace_->on_process_end(true);
+  upload();
+  for (const std::string name : {"out/1", "out/2"})
+    EXPECT_EQ(launcher_.read("run/files/" + name), name);
+}
+
+TEST_F(Uploads, A_rotated_checkpoint_stays_until_a_newer_one_has_arrived_however_slow_the_link) {
+  const auto folder = [this](int n) { return workspace_->path() + "/out/" + std::to_string(n); };
+  Random random(1);
+  for (int n = 1; n <= 30; ++n) {
+    for (const char* name : {"/weights", "/optimizer"}) write(folder(n) + name, "x");
+    workspace_->deliver(folder(n), {});
+    fs::remove_all(folder(n - 1));
+    workspace_->withdraw(folder(n - 1));
+    upload(n == 1 ? 100 : random.below(10));
+    EXPECT_TRUE(std::ranges::any_of(names_in(run_ + "/out"), [&](const std::string& name) {
+      return names_in(run_ + "/out/" + name).size() == 2;
+    })) << n;
+  }
+  upload();
+  EXPECT_EQ(names_in(run_ + "/out"), std::vector<std::string>{"30"});
+}
+
 TEST_F(Uploads, What_the_launcher_sees_is_not_copied) {
   LauncherFiles files(run_);
   files.save({});

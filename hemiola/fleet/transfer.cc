@@ -62,8 +62,10 @@ uint64_t file_version(const std::string& path) {
   return mix(mix(info.st_ino, info.st_size), info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
 }
 
-uint64_t OutgoingFiles::add(const std::string& path) {
+uint64_t OutgoingFiles::add(const std::string& path, const net::Fd& kept) {
   net::Fd fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
+  if (!fd && kept && ::lseek(kept.get(), 0, SEEK_SET) == 0)
+    fd = net::Fd(::fcntl(kept.get(), F_DUPFD_CLOEXEC, 0));
   struct stat info {};
   if (!fd || ::fstat(fd.get(), &info) != 0)
     throw Error("cannot read " + path + ": " + error_text(errno));
@@ -72,14 +74,15 @@ uint64_t OutgoingFiles::add(const std::string& path) {
   return bytes;
 }
 
-OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& name) {
+OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& name,
+                                  const net::Fd& kept) {
   const std::filesystem::path target(name);
   OutgoingFiles files;
   files.offer_ = {.id = random_id(),
                   .folder = target.parent_path(),
                   .source = path,
                   .version = file_version(path)};
-  files.offer_.files = {{target.filename(), files.add(path)}};
+  files.offer_.files = {{target.filename(), files.add(path, kept)}};
   return files;
 }
 

@@ -18,7 +18,9 @@ uint64_t file_version(const std::string& path);
 class OutgoingFiles {
  public:
   // These throw Error if a file is missing.
-  static OutgoingFiles file(const std::string& path, const std::string& name);
+  // `kept` stands in for a file that has been deleted since it was opened.
+  static OutgoingFiles file(const std::string& path, const std::string& name,
+                            const net::Fd& kept = {});
   static OutgoingFiles removal(const std::string& name);
   // A checkpoint or model.
   static OutgoingFiles folder(const std::string& path, const std::string& name,
@@ -31,7 +33,7 @@ class OutgoingFiles {
   std::optional<Chunk> next_chunk();
 
  private:
-  uint64_t add(const std::string& path);  // returns its size
+  uint64_t add(const std::string& path, const net::Fd& kept = {});  // returns its size
 
   Offer offer_;
   std::deque<std::pair<net::Fd, uint64_t>> unsent_;  // with the bytes that are left

@@ -1,5 +1,6 @@
 #include "hemiola/fleet/workspace.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,6 +17,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr Duration kScanInterval = milliseconds(250), kUploadRetryInterval = seconds(2);
+constexpr size_t kMaxKeptFiles = 512;  // leaves descriptors for the links
 
 time_t change_time(const std::string& path) {
   struct stat info {};
@@ -76,21 +78,37 @@ void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::
   if (is_shared() && !relative_to(path_, path).empty()) return;
   const fs::path name = name_at_launcher(path, path_);
   std::error_code error;
-  if (!fs::is_directory(path, error)) return queue_.push_back({path, name, false, asker});
+  if (!fs::is_directory(path, error)) return queue_file(path, name, asker);
   const auto locked_at = change_time(lock_path_);
   for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {
       at.disable_recursion_pending();
     } else if (is_regular_file(at->path().string()) && change_time(at->path()) >= locked_at) {
-      queue_.push_back({at->path(), inner, false, asker});
+      queue_file(at->path(), inner, asker);
     }
   }
-  for (const auto& [sent, version] : sent_versions_) {
-    if (!sent.starts_with(name.string() + "/")) continue;
-    const std::string source = path + sent.substr(name.string().size());
-    if (version != 0 && !is_there(source)) queue_.push_back({source, sent});
+}
+
+void Workspace::queue_file(const std::string& path, const std::string& name,
+                           const std::shared_ptr<net::Fd>& asker) {
+  withdrawn_.erase(name);
+  sent_versions_.try_emplace(name);
+  queue_.push_back({path, name, false, asker});
+  if (queue_.size() <= kMaxKeptFiles)
+    queue_.back().kept = net::Fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
+}
+
+void Workspace::withdraw(const std::string& path) {
+  const std::string folder = name_at_launcher(path, path_) / "";
+  for (const auto& [name, version] : sent_versions_) {
+    if ((name + "/").starts_with(folder)) withdrawn_.insert(name);
   }
+  const auto is_withdrawn = [this](const Upload& upload) {
+    return withdrawn_.contains(upload.name);
+  };
+  if (sending_ && is_withdrawn(queue_.front())) sending_.reset();
+  std::erase_if(queue_, is_withdrawn);
 }
 
 void Workspace::deliver(const std::string& path, net::Fd asker) {
@@ -118,16 +136,19 @@ void Workspace::open(const Upload& upload) {
   }
   sending_version_ =
       file_version(upload.has_manifest ? fs::path(path) / kManifestFile : fs::path(path));
-  if (sending_version_ == sent_versions_[upload.name]) return;
-  if (sending_version_ != 0) {
+  if (path.empty()) {
+    sending_ = OutgoingFiles::removal(upload.name);
+  } else if (sending_version_ == 0 ? static_cast<bool>(upload.kept)
+                                   : sending_version_ != sent_versions_[upload.name]) {
     sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
-                                   : OutgoingFiles::file(path, upload.name);
-  } else if (upload.name.starts_with("files/")) {
-    sending_ = OutgoingFiles::removal(upload.name);  // frameworks rotate their checkpoints
+                                   : OutgoingFiles::file(path, upload.name, upload.kept);
   }
 }
 
 std::optional<Message> Workspace::next_message(Instant now) {
+  if (queue_.empty()) {
+    for (const std::string& name : std::exchange(withdrawn_, {})) queue_.push_back({"", name});
+  }
   if (queue_.empty() && now >= next_scan_) {
     next_scan_ = now + kScanInterval;
     queue_results();

@@ -22,6 +22,9 @@ class Workspace {
 
   // Uploads a program's file or folder. `asker` then gets the first error, if any, and is closed.
   void deliver(const std::string& path, net::Fd asker);
+  // Deletes the launcher's copy of a checkpoint that a framework has rotated out. That waits for
+  // all uploads, so that a newer one has arrived.
+  void withdraw(const std::string& path);
   void release_askers();
   // With `as_leader` it also uploads what the program has added to delivered folders and the run's.
   void on_process_end(bool as_leader);
@@ -30,7 +33,7 @@ class Workspace {
   std::optional<Message> next_message(Instant now);
   void on(const Answer& answer, Instant now);
   void on_new_channel() { sending_.reset(); }
-  bool is_uploading() const { return !queue_.empty(); }
+  bool is_uploading() const { return !queue_.empty() || !withdrawn_.empty(); }
 
   // For the files that the launcher sends.
   IncomingFiles::Place place_for(const Offer& offer);
@@ -40,13 +43,16 @@ class Workspace {
 
  private:
   struct Upload {
-    std::string path, name;
+    std::string path, name;  // without a path it is a removal
     bool has_manifest = false;
     std::shared_ptr<net::Fd> asker = nullptr;  // shared by all files of one request
+    net::Fd kept = {};                         // the program may delete its file without waiting
   };
 
   void queue_results();
   void queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker);
+  void queue_file(const std::string& path, const std::string& name,
+                  const std::shared_ptr<net::Fd>& asker);
   // Sets sending_ unless there is nothing new to send.
   void open(const Upload& upload);
   void finish(const std::string& error);
@@ -57,6 +63,7 @@ class Workspace {
   std::optional<RunFolder> own_folder_;
 
   std::set<std::string> delivered_;  // the paths of deliver()
+  std::set<std::string> withdrawn_;  // names
   std::deque<Upload> queue_;
   std::optional<OutgoingFiles> sending_;  // the first of the queue
   uint64_t sending_version_ = 0;

@@ -70,18 +70,27 @@ def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[A
 
 
 def deliver(path: str | os.PathLike, wait: bool = True) -> None:
-    """Has this machine's agent upload a file or folder that the leader has written or deleted.
+    """Has this machine's agent upload a file or folder that the leader has written.
 
     Nothing happens without an agent, or if the launcher sees the files. The agent looks for
     changes once more when the leader's process ends. Wait inside once(), so that the next leader
     writes the files again if this machine is lost first.
     """
+    _ask_agent(b"deliver", path, wait)
+
+
+def withdraw(path: str | os.PathLike) -> None:
+    """Deletes the launcher's copy of a rotated checkpoint. Deliver its successor first."""
+    _ask_agent(b"withdraw", path, wait=False)
+
+
+def _ask_agent(verb: bytes, path: str | os.PathLike, wait: bool) -> None:
     address = os.environ.get("HEMIOLA_AGENT")
     if not address or "://" in os.fspath(path):
         return
     with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(TimeoutError):
         agent.connect(address)
-        agent.sendall(b"deliver " + os.fsencode(os.path.realpath(path)))
+        agent.sendall(verb + b" " + os.fsencode(os.path.realpath(path)))
         agent.shutdown(socket.SHUT_WR)
         agent.settimeout(_DELIVERY_WAIT_S)
         if wait and (error := agent.recv(4096)):

@@ -9,7 +9,7 @@ from typing import Any
 
 import accelerate
 
-from .._base.publish import STAGING_PREFIX, deliver, staging_folder
+from .._base.publish import STAGING_PREFIX, deliver, staging_folder, withdraw
 from .._core import Error
 from .._frameworks import patch_attributes
 from ._trackers import Trackers
@@ -142,3 +142,4 @@ def _remove_oldest(newest: Path, limit: int) -> None:
                     reverse=True)
     for folder in others[limit - 1:]:
         shutil.rmtree(folder, ignore_errors=True)
+        withdraw(folder)

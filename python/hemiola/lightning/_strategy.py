@@ -18,7 +18,7 @@ from lightning.pytorch.strategies import SingleDeviceStrategy
 from lightning.pytorch.trainer.states import TrainerFn
 
 from .. import torch as hemiola_torch
-from .._base.publish import deliver
+from .._base.publish import deliver, withdraw
 from .._core import Error
 from .._frameworks.collectives import Collectives
 from .._frameworks.named_sums import StepMetrics
@@ -330,7 +330,7 @@ class Strategy(SingleDeviceStrategy):
     def remove_checkpoint(self, filepath: Any) -> None:
         def remove() -> None:
             self.checkpoint_io.remove_checkpoint(filepath)
-            deliver(filepath, wait=False)
+            withdraw(filepath)
 
         self._once(remove)
 

@@ -16,7 +16,7 @@ from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
-from .._base.publish import deliver, staging_folder
+from .._base.publish import deliver, staging_folder, withdraw
 from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
@@ -142,9 +142,13 @@ class SingleWriter:
                       patch_attributes(self.state, best_model_checkpoint=None)):
                     save(model, trial)
                 self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
+            before = set(os.listdir(output_dir))
             rotate_checkpoints(output_dir, self.args.save_total_limit,
                                self.state.best_model_checkpoint, use_mtime=True)
+            rotated = before - set(os.listdir(output_dir))
             deliver(output_dir, wait=self.control.should_training_stop)
+            for checkpoint in rotated:
+                withdraw(os.path.join(output_dir, checkpoint))
 
         self._collectives.once(write)
         if self.args.load_best_model_at_end and name not in os.listdir(output_dir):
@@ -161,6 +165,7 @@ class SingleWriter:
             for checkpoint in sort_checkpoints(self.args.output_dir):
                 if Path(checkpoint).resolve() != Path(best).resolve():
                     shutil.rmtree(checkpoint, ignore_errors=True)
+                    withdraw(checkpoint)
 
         if best is not None and self.args.save_total_limit == 1:
             self._collectives.once(remove)
