@@ -70,7 +70,7 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
     const bool would_delay_job =
         stage == Stage::stopping || (join.is_loading_data && stage != Stage::gathering);
     if (!takes_requests || !admits || would_delay_job || next.has(node)) continue;
-    next.members.push_back({node, join.address, join.workers, {}, join.instance});
+    next.members.push_back({node, join.address, join.workers, {}, join.instance, join.domain});
   }
   uint32_t workers = 0;
   for (Member& m : next.members) {

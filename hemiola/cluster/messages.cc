@@ -66,9 +66,9 @@ struct WireFormat {
 
 }  // namespace
 
-using JoinFormat =
-    WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
-               &Join::address, &Join::job_summary, &Join::is_loading_data, &Join::data>;
+using JoinFormat = WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes,
+                              &Join::workers, &Join::address, &Join::job_summary,
+                              &Join::is_loading_data, &Join::data, &Join::domain>;
 Bytes Join::encode() const { return JoinFormat::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);

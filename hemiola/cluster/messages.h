@@ -45,6 +45,7 @@ struct Join {
   // The sender is still loading its data, and will send another Join afterwards.
   bool is_loading_data = false;
   DataFingerprint data;
+  FailureDomain domain = {};
 
   Bytes encode() const;
   // The version and the instance come first in every version of the protocol. If the sender has

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "hemiola/core/membership.h"
 #include "hemiola/core/text/settings.h"
 #include "hemiola/core/types.h"
 
@@ -52,6 +53,7 @@ struct ClusterOptions {
   double memory_mb = 0;
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // the address at which node 0 listens
+  FailureDomain domain;
 
   // Two nodes work together only if they have the same summary. It has one setting "key = value"
   // per line, so that an error message can name what differs.

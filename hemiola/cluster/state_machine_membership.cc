@@ -49,6 +49,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.workers = options_.workers;
   join.instance = options_.instance;
   join.address = options_.address;
+  join.domain = options_.domain;
   join.job_summary = options_.job_summary;
   join.is_loading_data = status_.is_loading();
   join.data = data_;

@@ -11,6 +11,7 @@ void encode(Writer& out, const std::vector<Member>& members) {
   out.put(static_cast<uint32_t>(members.size()));
   for (const Member& m : members) {
     out.put(m.node).put(m.workers).put(m.first_worker).put(m.instance).put_text(m.address);
+    out.put(m.domain);
   }
 }
 
@@ -21,6 +22,7 @@ Member decode_member(Reader& in) {
   m.first_worker = in.get<WorkerId>();
   m.instance = in.get<uint64_t>();
   m.address = in.get_text();
+  m.domain = in.get<FailureDomain>();
   return m;
 }
 

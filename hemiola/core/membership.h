@@ -16,12 +16,19 @@
 
 namespace hemiola {
 
+// Says which nodes are likely to fail together. The numbers are hashes, and are only compared.
+struct FailureDomain {
+  uint64_t host = 0;
+  uint64_t machine = 0;  // an agent or a container, of which a host may have several
+};
+
 struct Member {
   NodeId node;
   std::string address;  // where its peers reach it: "unix:/path" or "tcp:host:port"
   uint32_t workers = 0;
   WorkerId first_worker;  // its workers are first_worker .. first_worker + workers - 1
   uint64_t instance = 0;  // tells two processes with the same NodeId apart
+  FailureDomain domain = {};
 };
 
 struct Membership {

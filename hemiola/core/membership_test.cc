@@ -34,12 +34,15 @@ TEST(Membership, Processes_with_the_same_node_id_are_distinguished_by_their_inst
 TEST(Membership, A_membership_survives_encoding_and_decoding) {
   Membership original = two_nodes();
   original.run = "runs/x/7";
+  original.members[1].domain = {.host = 5, .machine = 6};
   const auto membership = decode_membership(encode_membership(original));
   ASSERT_TRUE(membership);
   EXPECT_EQ(membership->run, "runs/x/7");
   EXPECT_EQ(membership->generation, Generation{7});
   EXPECT_EQ(membership->members[1].address, "tcp:b:1");
   EXPECT_EQ(membership->members[1].instance, 12u);
+  EXPECT_EQ(membership->members[1].domain.host, 5u);
+  EXPECT_EQ(membership->members[1].domain.machine, 6u);
 }
 
 TEST(Membership, Decoding_rejects_duplicate_nodes_invalid_worker_numbers_and_truncation) {

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <sys/eventfd.h>
 
+#include <fstream>
 #include <utility>
 #include <vector>
 
@@ -73,6 +74,15 @@ std::string public_address(const NodePlace& place, const net::Listener& listener
   net::Address address = net::Address::parse(listener.address());
   address.host = place.host;
   return address.text();
+}
+
+// The boot id identifies a host better than its name, which containers change and rented machines
+// often share. Under an agent, `place.host` names that agent.
+FailureDomain failure_domain_of(const NodePlace& place) {
+  std::string boot_id;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot_id;
+  return {.host = hash_bytes(boot_id),
+          .machine = hash_bytes(place.agent.empty() ? host_name() : place.host)};
 }
 
 // About how many floats a new node receives. The size of sparse tables is not known yet.
@@ -220,6 +230,7 @@ void RealNode::connect() {
   ClusterOptions cluster = cluster_options(config, place_.self, instance_of(place_));
   cluster.address = public_address(place_, listener);
   cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
+  cluster.domain = failure_domain_of(place_);
   cluster.job_summary = shared_settings_text(config);
   const bool has_store = !place_.store_socket.empty() || config.has_external_store();
   cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
