@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "hemiola/cluster/member_links.h"
+#include "hemiola/core/backup_ranks.h"
 
 namespace hemiola {
 namespace {
@@ -23,7 +24,12 @@ using NodeSet = std::set<NodeId>;
 class CoverSearch {
  public:
   CoverSearch(const Membership& membership, const Connectivity& known)
-      : membership_(membership), known_(known) {
+      : membership_(membership), known_(known), backups_(backup_ranks(membership.members)) {
+    for (const std::vector<Member>& members : known.recent_rings) {
+      const std::vector<uint32_t> backups = backup_ranks(members);
+      for (size_t rank = 0; rank < members.size(); ++rank)
+        recent_neighbours_.emplace_back(&members[rank], &members[backups[rank]]);
+    }
     for (size_t i = 0; i < membership.participants(); ++i) {
       const NodeId node = membership.participant(i).node;
       const auto reaches = [&](const auto& report) {
@@ -78,7 +84,7 @@ class CoverSearch {
     Links neighbours;
     for (size_t rank = 0; rank < membership_.nodes(); ++rank) {
       const NodeId node = membership_.members[rank].node;
-      const NodeId next = membership_.members[(rank + 1) % membership_.nodes()].node;
+      const NodeId next = membership_.members[backups_[rank]].node;
       if (nodes.contains(node) && nodes.contains(next)) neighbours.emplace(node, next);
     }
     return neighbours;
@@ -91,15 +97,11 @@ class CoverSearch {
     const auto is_removed_now = [&](const Member& m) {
       return !is_gone(m) && nodes.contains(m.node);
     };
-    for (const std::vector<Member>& ring : known_.recent_rings) {
-      for (size_t rank = 0; rank < ring.size(); ++rank) {
-        const Member &a = ring[rank], &b = ring[(rank + 1) % ring.size()];
-        if ((is_removed_now(a) && (is_removed_now(b) || is_gone(b))) ||
-            (is_gone(a) && is_removed_now(b)))
-          return true;
-      }
-    }
-    return false;
+    return std::ranges::any_of(recent_neighbours_, [&](const auto& pair) {
+      const Member &a = *pair.first, &b = *pair.second;
+      return (is_removed_now(a) && (is_removed_now(b) || is_gone(b))) ||
+             (is_gone(a) && is_removed_now(b));
+    });
   }
 
   // True if two nodes stay that have not reported, and removing either as well would lose rows.
@@ -161,6 +163,8 @@ class CoverSearch {
 
   const Membership& membership_;
   const Connectivity& known_;
+  const std::vector<uint32_t> backups_;
+  std::vector<std::pair<const Member*, const Member*>> recent_neighbours_;
   NodeSet unreachable_;
   NodeSet ended_;   // the unreachable nodes that are known to have ended
   Links failed_;    // between nodes that are not unreachable

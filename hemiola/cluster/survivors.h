@@ -9,7 +9,7 @@
 //     end. In order of importance, the choice keeps a quorum, does not remove two neighbours,
 //     removes few nodes, and keeps the deciding node and the most senior members.
 //
-// Neighbours matter because the members form a ring in which each backs up the previous one's rows.
+// Two members are *neighbours* if one backs up the other's rows (core/backup_ranks.h).
 //
 // The deciding node cannot see the links among nodes that have not reported. If it removes itself
 // and one of those has failed, another node must go before any row has a new backup. Therefore

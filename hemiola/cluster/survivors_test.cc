@@ -57,6 +57,16 @@ TEST(Survivors, A_node_and_the_holder_of_its_backups_are_not_both_removed_if_oth
   EXPECT_EQ(removed(5, {{1, 3}, {2, 4}}), "14");
 }
 
+TEST(Survivors, The_nodes_of_one_machine_are_not_neighbours_if_the_job_has_another) {
+  Membership membership = membership_of(4);
+  Connectivity known = seen_by_node_0(4, {{0, 2}, {0, 3}, {1, 2}, {1, 3}});
+  EXPECT_TRUE(choose_survivors(membership, known).waiting_may_save_rows);
+  membership.members[2].domain.machine = membership.members[3].domain.machine = 1;
+  known.recent_rings = {membership.members};
+  EXPECT_FALSE(choose_survivors(membership, known).waiting_may_save_rows);
+  EXPECT_FALSE(choose_survivors(membership, known).removes_former_neighbour);
+}
+
 TEST(Survivors, The_neighbour_of_a_removed_node_stays_until_its_rows_have_a_new_backup) {
   Membership without_3 = membership_of(5);
   without_3.members.erase(without_3.members.begin() + 3);

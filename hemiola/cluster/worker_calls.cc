@@ -7,6 +7,7 @@
 
 #include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/cluster/log_text.h"
+#include "hemiola/core/backup_ranks.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -22,6 +23,7 @@ void WorkerCalls::on_membership_changed() {
     log_ = resumed_log_;
     unfinished_blocks_.clear();
   }
+  backup_ranks_ = backup_ranks(membership_.members);
   pending_.clear();
   fixed_shares_.clear();
   paused_pass_.reset();
@@ -59,20 +61,18 @@ void WorkerCalls::on_job_over(bool ok, Outbox& out) {
   pending_.clear();
 }
 
-// The second member is informed too, so that no block is repeated if the leader fails.
+// The leader's backup node is informed too, so that no block is repeated if the leader fails, even
+// with its whole machine.
 void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, bool to_backup,
                               Outbox& out) {
   if (done.empty()) return;
   const BlocksDone message{pass, std::exchange(done, {})};
   const Bytes body = message.encode();
   ++block_reports_;
-  for (size_t rank = 0; rank < membership_.nodes() && rank < 2; ++rank) {
+  std::set<uint32_t> ranks{0, backup_ranks_[0]};
+  if (to_backup) ranks.insert(backup_ranks_[membership_.rank_of(options_.self).value()]);
+  for (const uint32_t rank : ranks)
     out.send(membership_.members[rank].node, Kind::blocks_done, body);
-  }
-  if (to_backup) {
-    const size_t backup = (membership_.rank_of(options_.self).value() + 1) % membership_.nodes();
-    if (backup >= 2) out.send(membership_.members[backup].node, Kind::blocks_done, body);
-  }
   for (const BlockDone& block : message.blocks) {
     log_.add(pass, block);
     unfinished_blocks_.erase(block.block);

@@ -80,6 +80,7 @@ class WorkerCalls {
 
   const ClusterOptions& options_;
   const Membership& membership_;
+  std::vector<uint32_t> backup_ranks_;
 
   ProgressLog log_;
   ProgressLog resumed_log_;   // the work finished before the job was resumed

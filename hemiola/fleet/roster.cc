@@ -343,7 +343,7 @@ void Roster::place(uint32_t node, MachineId machine) {
   places_[node] = free;
 }
 
-// Round-robin, so that a row's backup is on another machine.
+// Round-robin, so that the machines can keep each other's backups in equal shares.
 std::vector<uint32_t> Roster::take_added_nodes() {
   std::vector<uint32_t> added;
   auto machines = usable_machines();

@@ -62,8 +62,7 @@ void RowService::start() {
   std::vector<OtherCopies> copies(table_.homes.size());
   for (uint32_t number = 0; number < copies.size() && context_.tables.copies() > 1; ++number) {
     if (const Partition* partition = table_.store->owned(number)) {
-      copies[number] = {
-          {backup_node_of(context_.place.self, context_.place)}, {}, partition->size()};
+      copies[number] = {{context_.tables.backup_node()}, {}, partition->size()};
     }
   }
   replicator_.set_copies(std::move(copies), false);

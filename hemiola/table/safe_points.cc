@@ -20,7 +20,7 @@ void SafePoints::begin_commit() {
   // The pong confirms that the backup node has received everything that was sent to it earlier,
   // including reports of finished blocks.
   if (urgent) {
-    context_.frames.open(backup_node_of(context_.place.self, context_.place), Section::ping);
+    context_.frames.open(context_.tables.backup_node(), Section::ping);
     ++pings_;
   }
   Commit& commit = commits_.emplace_back(Commit{.point = last_, .pings = pings_});

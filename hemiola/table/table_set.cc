@@ -68,14 +68,16 @@ std::vector<size_t> cache_capacities(const TableSetup& setup, const Place& place
   return capacities;
 }
 
-// Gives each partition to its home, and its backup to the next node.
-void make_initial_rows(NodeTable& table, const Place& place, uint32_t copies) {
+// Gives each partition to its home, and its backup to that node's backup node.
+void make_initial_rows(NodeTable& table, const Place& place, const Roster& roster,
+                       uint32_t copies) {
   const bool one_array =
       table.store && place.nodes == 1 && !place.leaves() && !table.options.spec.sparse();
   if (one_array) table.store->make_array();
   for (uint32_t number = 0; number < table.homes.size(); ++number) {
     const bool owns = table.homes[number] == place.self;
-    const bool backs_up = copies > 1 && backup_node_of(table.homes[number], place) == place.self;
+    const bool backs_up =
+        copies > 1 && backup_node_of(table.homes[number], place, roster) == place.self;
     if (table.rotated) {
       RotatedPartition& partition = table.rotated->all[number];
       partition.owned = owns;
@@ -157,7 +159,7 @@ TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start st
   prepare_generation();
   for (const Sampling::Source& source : sampling().sources) check(source);
   if (recovers_) return;
-  for (const auto& table : tables_) table::make_initial_rows(*table, place_, copies());
+  for (const auto& table : tables_) table::make_initial_rows(*table, place_, roster_, copies());
 }
 
 TableSet::~TableSet() = default;

@@ -54,6 +54,7 @@ class TableSet {
 
   const Place& place() const { return place_; }
   const Roster& roster() const { return roster_; }
+  NodeId backup_node() const { return table::backup_node_of(place_.self, place_, roster_); }
   // Whether the generation begins with a Recovery.
   bool recovers() const { return recovers_; }
   // Distinguishes this process from all others that the job has had.

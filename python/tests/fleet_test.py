@@ -68,6 +68,20 @@ def test_a_machine_is_killed_another_joins_and_the_launcher_is_restarted(network
     assert not any(fleet.token.encode() in content for content in visible)
 
 
+def test_no_row_is_lost_with_a_machine_of_two_nodes(network):
+    fleet = Fleet(network.public("launcher"), "tables")
+    fleet.listen(IMPATIENT)
+    a, b = network.public("a"), network.public("b")
+    agent = fleet.add(a, "-n", "3")
+    fleet.add(b, "-n", "2")
+    # Each node notes the epochs that it has trained.
+    fleet.wait_until(lambda: len(set(notes("epochs-b")[-2:])) == 1)
+    b.vanish()
+    survived = fleet.finish(agent)
+    assert (survived["nodes_lost"], survived["rows_lost"]) == (2, 0)
+    assert len(notes("starts")) == 5
+
+
 # ---- Links
 
 def test_links_are_opened_by_whichever_side_can_and_relayed_otherwise(network, fleet):

@@ -5,6 +5,7 @@
 
 #include "hemiola/average/leaver.h"
 #include "hemiola/average/state_machine.h"
+#include "hemiola/core/backup_ranks.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/runtime/steps/state_note.h"
 
@@ -21,6 +22,7 @@ size_t cache_bytes_of(const EngineConfig& config) {
 Roster roster_of(const Membership& membership, uint32_t first_nodes) {
   Roster roster{.initial_nodes = first_nodes, .generation = membership.generation.value};
   for (const Member& member : membership.members) roster.nodes.push_back(member.node.value);
+  roster.backups = backup_ranks(membership.members);
   return roster;
 }
 
@@ -83,6 +85,9 @@ void NodeState::renew_tables(NodeCore& core, const Place& place, const Membershi
                             place.nodes == config_.cluster.nodes && membership.leaving.empty() &&
                             roster.generation == Roster{}.generation;
   for (uint32_t n = 0; n < place.nodes; ++n) initial_tables_fit &= roster.nodes[n] == n;
+  // The initial tables were made before the nodes' machines were known.
+  for (NodeId n{0}; n.value < place.nodes && declared_.replication_factor() > 1; ++n.value)
+    initial_tables_fit &= roster.backups[n.value] == table::backup_node_of(n, place, {}).value;
   const std::string checkpoint = storage.resumed ? storage.resumed->checkpoint.path() : "";
   const std::string preloaded = std::exchange(preloaded_checkpoint_, "");
   initial_tables_fit &= preloaded.empty() || preloaded == checkpoint;

@@ -3,9 +3,6 @@
 // Every node must compute the same answer from the membership alone, and a change should move few
 // partitions. They are assigned round-robin to the initial nodes. Rendezvous hashing reassigns
 // those of a departed node, and gives a fair share to nodes that have joined.
-//
-// Backups go to the next node in the ring of members, so two simultaneous failures lose nothing
-// unless the nodes are neighbours. cluster/survivors.h relies on this.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +19,8 @@ struct Roster {
   // The job began with the nodes numbered 0 to initial_nodes - 1.
   uint32_t initial_nodes = 0;
   uint32_t generation = 1;
+  // The result of backup_ranks(). If this is empty, all nodes count as being on one machine.
+  std::vector<uint32_t> backups = {};
 };
 
 namespace table {
@@ -29,7 +28,9 @@ namespace table {
 // Returns each partition's *home*, the rank that owns it when the load is balanced.
 std::vector<NodeId> homes_of(uint32_t partitions, const Place& place, const Roster& roster);
 
-inline NodeId backup_node_of(NodeId owner, const Place& place) {
+// The result for a leaving node is some member.
+inline NodeId backup_node_of(NodeId owner, const Place& place, const Roster& roster) {
+  if (owner.value < roster.backups.size()) return NodeId{roster.backups[owner.value]};
   return NodeId{(owner.value + 1) % place.nodes};
 }
 

@@ -55,7 +55,7 @@ void Replicator::set_copies(std::vector<OtherCopies> copies, bool repairs_may_pa
 std::vector<NodeId> Replicator::wanted_followers(uint32_t partition) const {
   std::vector<NodeId> wanted;
   const NodeId self = context_.place.self, home = table_.homes[partition];
-  if (context_.tables.copies() > 1) wanted.push_back(backup_node_of(self, context_.place));
+  if (context_.tables.copies() > 1) wanted.push_back(context_.tables.backup_node());
   if (home != self && !has_node(wanted, home)) wanted.push_back(home);
   return wanted;
 }

@@ -87,7 +87,7 @@ Duration RotatedBackups::time_between_rounds() const {
 void RotatedBackups::poll() {
   if (context_.now >= deferred_until_) queue_.merge(std::exchange(deferred_, {}));
   if (!deferred_.empty()) context_.wake_at(deferred_until_);
-  const NodeId backup = backup_node_of(context_.place.self, context_.place);
+  const NodeId backup = context_.tables.backup_node();
   while (!queue_.empty() && context_.frames.unacknowledged_bytes(backup) < kBackupWindowBytes) {
     const uint32_t number = queue_.extract(queue_.begin()).value();
     if (!needs_sending(number)) continue;
