@@ -74,6 +74,7 @@ class TrialRun {
   void measure_bookkeeping();
   void track_migration();
   void record_failure();
+  void advance_machine_failure();
 
   const Trial& trial_;
   const Job& job_;
@@ -91,12 +92,13 @@ class TrialRun {
   // The stages of the failure of all nodes (Trial::all_fail_at).
   enum class TotalFailure : uint8_t { none, pending, one_node_left, all_failed };
   TotalFailure total_failure_ = TotalFailure::none;
-  Membership last_stored_;  // the membership in the store at the last check
-  NodeId last_killed_;      // when all nodes fail: the last one to be killed
-  NodeId first_restarted_;  // and the first one to be restarted
+  Membership last_stored_;                   // the membership in the store at the last check
+  NodeId last_killed_;                       // when all nodes fail: the last one to be killed
+  NodeId first_restarted_;                   // and the first one to be restarted
+  std::map<NodeId, Instant> machine_kills_;  // empty until machine 0 begins to fail
   uint64_t events_ = 0;
-  // The memberships since all rows last had two copies. Each forms a ring, in which the next node
-  // has the backups of a node's rows.
+  // The memberships since all rows last had two copies. On one machine each forms a ring, in which
+  // the next node has the backups of a node's rows.
   std::map<Generation, Membership> rings_;
   Outcome outcome_;
 };
@@ -117,6 +119,8 @@ ClusterOptions TrialRun::cluster_options(const WatchedProcess& process) const {
   o.allow_row_reset = true;  // the oracles decide whether a loss could have been avoided
   o.join_timeout = kJoinTimeout;
   o.sabotage = trial_.sabotage;
+  if (!trial_.machines.empty() && !trial_.hides_machines)
+    o.domain.machine = trial_.machines[process.node.value];
   if (trial_.large_job_heartbeats) o.max_nodes_always_alert = 2;
   return o;
 }
@@ -384,8 +388,30 @@ void TrialRun::record_failure() {
   }
 }
 
+// Unlike other kills, those after the first do not wait for the job to recover.
+void TrialRun::advance_machine_failure() {
+  const Instant now = world_->now();
+  if (machine_kills_.empty()) {
+    const auto survives = [&](const Member& m) { return trial_.machines[m.node.value] != 0; };
+    if (now < *trial_.machine_fails_at || rings_.size() > 1 || !membership_is_stable() ||
+        std::ranges::none_of(world_->membership_in_store().members, survives))
+      return;
+    for (NodeId n{0}; n.value < trial_.machines.size(); ++n.value) {
+      if (trial_.machines[n.value] != 0) continue;
+      machine_kills_[n] = now + seconds(random_.uniform(0, trial_.machine_fails_within.seconds()));
+    }
+  }
+  for (const auto& [node, at] : machine_kills_) {
+    if (now < at || !world_->alive(node) || watch_.latest_process(node).killed_at) continue;
+    ++outcome_.faults[sim::Fault::Kind::kill];
+    watch_.latest_process(node).killed_at = now;
+    world_->inject(sim::kill(now, node));
+  }
+}
+
 void TrialRun::after_event() {
   if (ledger_) track_migration();
+  if (trial_.machine_fails_at) advance_machine_failure();
   if (ledger_ && ++events_ % kMeasureEvery == 0) measure_bookkeeping();
   if (!watch_.error().empty()) throw std::runtime_error(watch_.error());
   while (!pending_exits_.empty() && pending_exits_.back().at <= world_->now()) {

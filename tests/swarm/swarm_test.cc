@@ -229,6 +229,36 @@ TEST(Swarm, A_failure_during_migration_loses_rows_only_if_owner_and_backup_both_
   EXPECT_GE(during_migration, todo.size() / 2);
 }
 
+TEST(Swarm, The_loss_of_a_machine_loses_no_row_and_no_finished_work) {
+  TrialRunner runner;
+  Statistics stats;
+  const Seeds todo = seeds(30, 400);
+  for (const uint64_t seed : todo) {
+    Trial trial = machine_trial(seed);
+    trial.verbose = todo.size() == 1;
+    SCOPED_TRACE(to_string(trial) + "\n" + replay(seed));
+    const Outcome outcome = runner.run(trial);
+    stats.add(outcome);
+    ASSERT_EQ(outcome.error, "");
+    ASSERT_EQ(outcome.rows_lost, 0u);
+    ASSERT_FALSE(outcome.lost);
+  }
+  stats.print();
+  if (todo.size() < 30) return;
+  EXPECT_GE(stats.faults[sim::Fault::Kind::kill], 2 * stats.seeds);
+}
+
+TEST(Swarm, Nodes_that_do_not_know_their_machines_are_caught) {
+  TrialRunner runner;
+  uint32_t caught = 0;
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    Trial trial = machine_trial(seed);
+    trial.hides_machines = true;
+    caught += runner.run(trial).rows_lost > 0;
+  }
+  EXPECT_GE(caught, 3u);
+}
+
 TEST(Swarm, Rotated_rows_are_recovered_whatever_happens_to_the_nodes) {
   TrialRunner runner;
   const Seeds todo = seeds(20, 700);

@@ -125,6 +125,7 @@ void Trial::remove_faults() {
   faults_during_changes = 0;
   kills_during_migration = 0;
   all_fail_at.reset();
+  machine_fails_at.reset();
   throwing_step = 0;
 }
 
@@ -188,6 +189,27 @@ Trial partition_trial(uint64_t seed, uint32_t nodes) {
   return trial;
 }
 
+Trial machine_trial(uint64_t seed) {
+  Random random(mix(seed, 0x686f7374));
+  Trial trial = counting_trial(seed);
+  draw_api_level(trial);
+  trial.remove_faults();
+  trial.epochs = 6;
+  trial.machines = {0, 0};
+  const uint64_t nodes = 3 + random.below(5);
+  for (uint64_t next = 1; trial.machines.size() < nodes; next = random.below(3)) {
+    trial.machines.push_back(next);
+    std::swap(trial.machines.back(), trial.machines[random.below(trial.machines.size())]);
+  }
+  trial.joining_nodes = static_cast<uint32_t>(random.below(nodes - 1));
+  trial.nodes = static_cast<uint32_t>(nodes) - trial.joining_nodes;
+  for (NodeId n{trial.nodes}; n.value < nodes; ++n.value)
+    trial.faults.push_back(sim::restart(Instant{seconds(random.uniform(0.01, 0.2)).ns}, n));
+  trial.machine_fails_at = Instant{seconds(random.uniform(0.2, 1)).ns};
+  if (random.chance(0.6)) trial.machine_fails_within = milliseconds(1 << random.below(10));
+  return trial;
+}
+
 Trial random_trial(uint64_t seed, uint32_t nodes) {
   if (seed % 5 == 0) {
     Trial trial = counting_trial(seed, nodes);
@@ -232,6 +254,10 @@ std::string to_string(const Trial& t) {
   if (t.throwing_step > 0) {
     text += "\n  workers of node " + std::to_string(t.throwing_node) + " throw at step " +
             std::to_string(t.throwing_step);
+  }
+  if (t.machine_fails_at) {
+    text += "\n  machine 0 fails at " + std::to_string(t.machine_fails_at->ns) + " ns; machines:";
+    for (const uint64_t machine : t.machines) text += " " + std::to_string(machine);
   }
   if (t.all_fail_at) text += "\n  all nodes fail at " + std::to_string(t.all_fail_at->ns) + " ns";
   if (t.faults_during_changes > 0)

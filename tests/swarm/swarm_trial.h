@@ -46,6 +46,11 @@ struct Trial {
   // At this time all nodes are killed and restarted. Later the membership store loses its data, so
   // that the job can start from the beginning.
   std::optional<Instant> all_fail_at;
+  std::vector<uint64_t> machines;  // by node; empty: all are on one
+  // Only in a counting trial. Machine 0 fails at this time, or as soon afterwards as the job has
+  // another machine and all its backups. Its nodes are killed within `machine_fails_within`.
+  std::optional<Instant> machine_fails_at;
+  Duration machine_fails_within;
   uint32_t throwing_node = 0;  // its workers throw an exception
   uint64_t throwing_step = 0;  // in this training step; 0: never
   // A node that was killed, was removed from the job or has left is restarted after a random delay
@@ -56,8 +61,9 @@ struct Trial {
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
   // A deliberate defect: the table is not declared as exact, although has_exact_table() is true.
   bool omits_exact = false;
-  bool verbose = false;  // prints the nodes' log to standard output
-  bool traced = false;   // prints each simulator event to standard error
+  bool hides_machines = false;  // a deliberate defect: all nodes claim to be on one machine
+  bool verbose = false;         // prints the nodes' log to standard output
+  bool traced = false;          // prints each simulator event to standard error
 
   void remove_faults();
   // Also sets the model "regression" unless the trial is counting. Does nothing under "rotate".
@@ -83,6 +89,9 @@ Trial random_trial(uint64_t seed, uint32_t nodes = 0);
 Trial counting_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row, whose only fault is a partition of the network.
 Trial partition_trial(uint64_t seed, uint32_t nodes = 0);
+// A counting trial on machines of unequal sizes, some of whose nodes join later. Its only fault is
+// the loss of a machine.
+Trial machine_trial(uint64_t seed);
 std::string to_string(const Trial& trial);
 Job job_of(const Trial& trial);
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "hemiola/core/backup_ranks.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/store/partitioning.h"
 #include "tests/tables/numbered_rows.h"
@@ -233,18 +234,20 @@ uint32_t SimulatedCluster::rank_of(uint32_t name) const {
 
 Roster SimulatedCluster::roster() const {
   Roster result{{}, scenario_.nodes, generation_};
-  for (const ClusterNode& member : members_) result.nodes.push_back(member.number);
+  std::vector<Member> located;
+  for (const ClusterNode& member : members_) {
+    result.nodes.push_back(member.number);
+    const uint64_t machine = scenario_.machines.empty() ? 0 : scenario_.machines[member.number];
+    located.push_back({.domain = {.machine = machine}});
+  }
+  result.backups = backup_ranks(located);
   return result;
 }
 
 bool SimulatedCluster::is_needed(uint32_t name) const {
   const auto gone = [&](uint32_t n) { return n == name || rank_of(n) == members_.size(); };
-  for (const auto& ring : rings_) {
-    for (size_t n = 0; n < ring.size(); ++n) {
-      if (gone(ring[n]) && gone(ring[(n + 1) % ring.size()])) return true;
-    }
-  }
-  return false;
+  return std::ranges::any_of(
+      backup_pairs_, [&](const auto& pair) { return gone(pair.first) && gone(pair.second); });
 }
 
 // ---- a generation
@@ -395,9 +398,10 @@ void SimulatedCluster::allow_loss_of_rows(const sim::World& world) {
 // Removes the nodes that have failed or have left.
 void SimulatedCluster::end_generation(const sim::World& world) {
   // Backups move before the workers start, so a generation counts even if they never did.
-  if (replicated_) rings_.clear();
-  rings_.emplace_back();
-  for (const ClusterNode& member : members_) rings_.back().push_back(member.name);
+  if (replicated_) backup_pairs_.clear();
+  const std::vector<uint32_t> backups = roster().backups;
+  for (size_t rank = 0; rank < members_.size(); ++rank)
+    backup_pairs_.emplace_back(members_[rank].name, members_[backups[rank]].name);
   for (Count& count : counts_) count.in_call = 0;
   departed_.clear();
   std::vector<ClusterNode> members, leavers;

@@ -23,6 +23,7 @@ struct Scenario {
   uint32_t nodes = 3;  // in the first generation
   // How many processes may join later.
   uint32_t joining_nodes = 0;
+  std::vector<uint64_t> machines = {};  // by ClusterNode::number; empty: all are on one
   uint32_t workers_per_node = 1;
   uint32_t rows = 12;
   uint32_t clocks = 8;  // steps of each worker per generation
@@ -90,8 +91,8 @@ class SimulatedCluster {
   void rejoin(uint32_t number);  // a new process takes the `number` of a node that is gone
   void leave(uint32_t name);     // gracefully: it takes part until it has handed over its rows
 
-  // True if this node's failure would lose rows, because a neighbour in the ring has gone since all
-  // rows last had two copies.
+  // True if this node's failure would lose rows, because a node with their other copy has gone
+  // since all rows last had two copies.
   bool is_needed(uint32_t name) const;
   bool can_join() const { return next_name_ < scenario_.nodes + scenario_.joining_nodes; }
   // Sets the number of steps of each worker in the following generations.
@@ -169,8 +170,8 @@ class SimulatedCluster {
   Progress progress_;                         // of the last generation
   std::vector<uint32_t> owners_;              // by row: its owner's rank when the workers started
   bool replicated_ = true;                    // at the end of the last generation
-  // The members' names in each generation since all rows last had all their copies.
-  std::vector<std::vector<uint32_t>> rings_;
+  // The names of each owner and its backup node, since all rows last had all their copies.
+  std::vector<std::pair<uint32_t, uint32_t>> backup_pairs_;
   Instant failed_at_;                  // the last failure
   std::vector<Count> counts_;          // by cell and row
   std::vector<float> initial_values_;  // by row and cell

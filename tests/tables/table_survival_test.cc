@@ -361,6 +361,70 @@ TEST_P(Survival, A_node_that_fails_rejoins_and_fails_again_during_the_restore_lo
   EXPECT_GE(during_restore, seed_range.size() / 4);
 }
 
+// Puts the nodes on two or three machines. Machine 0 has at least two of them.
+void spread_over_machines(Scenario& scenario, Random& random) {
+  if (random.chance(0.5)) make_large(scenario, random);
+  scenario.joining_nodes = static_cast<uint32_t>(random.below(3) + (scenario.nodes < 3));
+  std::vector<uint64_t>& machines = scenario.machines = {0, 0};
+  for (uint64_t next = 1; machines.size() < scenario.nodes + scenario.joining_nodes;
+       next = random.below(3)) {
+    machines.push_back(next);
+    std::swap(machines.back(), machines[random.below(machines.size())]);
+  }
+}
+
+// All nodes of machine 0 fail, in one generation or in several, without regard to the state of the
+// recovery. Returns their number.
+uint64_t lose_machine(SimulatedCluster& cluster, const std::vector<uint64_t>& machines,
+                      Random& random) {
+  const uint64_t seed = cluster.scenario().seed;
+  const auto world = [&] {
+    return oracle::random_world(mix(seed, 5, cluster.generations()), cluster.participant_count());
+  };
+  if (cluster.can_join()) {
+    cluster.run_generation(world(), {}, random_instant(random, 30'000));
+    while (cluster.can_join()) cluster.join();
+    cluster.run_until_balanced(world());
+  }
+  const auto is_doomed = [&](const ClusterNode& node) { return machines[node.number] == 0; };
+  while (std::ranges::any_of(cluster.members(), is_doomed)) {
+    const Instant at = random_instant(random, random.chance(0.5) ? 60'000 : 5'000);
+    std::vector<SimulatedCluster::Kill> kills;
+    for (const ClusterNode& member : cluster.members()) {
+      if (is_doomed(member) && random.chance(0.7)) kills.push_back({member.name, at});
+    }
+    cluster.run_generation(world(), kills, at + milliseconds(5));
+  }
+  finish_and_check(cluster, seed);
+  return machines.size() - cluster.members().size();
+}
+
+TEST_P(Survival, The_loss_of_a_machine_loses_no_row_and_duplicates_no_update) {
+  sweep(seeds(20, 70), spread_over_machines, [](SimulatedCluster& cluster, Random& random) {
+    return lose_machine(cluster, cluster.scenario().machines, random);
+  });
+}
+
+TEST(SurvivalOfMachines, Nodes_that_do_not_know_their_machines_are_caught) {
+  for (const char* placement : {"static", "relocate", "rotate"}) {
+    uint32_t caught = 0;
+    for (uint64_t seed = 1; seed <= 20; ++seed) {
+      Random random(mix(seed, 11));
+      Scenario scenario = random_scenario(seed, {placement, "async"}, random);
+      spread_over_machines(scenario, random);
+      const std::vector<uint64_t> machines = std::exchange(scenario.machines, {});
+      try {
+        SimulatedCluster cluster(scenario);
+        lose_machine(cluster, machines, random);
+        caught += cluster.rows_lost() > 0;
+      } catch (const Violation&) {
+        ++caught;
+      }
+    }
+    EXPECT_GE(caught, 5u) << placement;
+  }
+}
+
 // Each member owns between four fifths and six fifths of an equal share.
 void expect_equal_shares(const SimulatedCluster& cluster) {
   const auto nodes = static_cast<uint32_t>(cluster.members().size());
