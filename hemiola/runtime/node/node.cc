@@ -119,7 +119,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   std::vector<const Declarations*> worker_declarations;
   for (const auto& worker : workers_) worker_declarations.push_back(&worker->declared);
   state_.emplace(config_, worker_declarations, self_, attachment_.large_bytes, attachment_.steps,
-                 attachment_.host);
+                 attachment_.host, attachment_.expected_roster);
   // With an external membership store the job may already have begun. This node then learns which
   // run it belongs to only when it joins.
   const bool knows_run = driver_.simulated || !config_.has_external_store();

@@ -58,6 +58,8 @@ class Node {
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};
     steps::Host host = {};
+    // Of the first generation. If it is wrong, the event loop has to make the tables again.
+    Roster expected_roster = {};
   };
 
   // `setup` must outlive this.

@@ -30,7 +30,8 @@ Roster roster_of(const Membership& membership, uint32_t first_nodes) {
 
 NodeState::NodeState(const EngineConfig& config,
                      std::vector<const Declarations*> worker_declarations, NodeId self,
-                     size_t large_bytes, const steps::Tuning& tuning, const steps::Host& host)
+                     size_t large_bytes, const steps::Tuning& tuning, const steps::Host& host,
+                     Roster expected)
     : config_(config),
       worker_declarations_(std::move(worker_declarations)),
       declared_(*worker_declarations_[0]),
@@ -48,7 +49,8 @@ NodeState::NodeState(const EngineConfig& config,
   replicas_ = declared_.make_replicas(place, std::move(memory));
   // A node that joins later does not know its rank yet, so it makes its tables in renew_tables().
   if (self.value < config.cluster.nodes) {
-    make_tables(place, {.initial_nodes = place.nodes}, TableSet::Start::with_job);
+    expected.initial_nodes = place.nodes;
+    make_tables(place, std::move(expected), TableSet::Start::with_job);
   }
 }
 
@@ -85,9 +87,10 @@ void NodeState::renew_tables(NodeCore& core, const Place& place, const Membershi
                             place.nodes == config_.cluster.nodes && membership.leaving.empty() &&
                             roster.generation == Roster{}.generation;
   for (uint32_t n = 0; n < place.nodes; ++n) initial_tables_fit &= roster.nodes[n] == n;
-  // The initial tables were made before the nodes' machines were known.
-  for (NodeId n{0}; n.value < place.nodes && declared_.replication_factor() > 1; ++n.value)
-    initial_tables_fit &= roster.backups[n.value] == table::backup_node_of(n, place, {}).value;
+  // The initial tables may have been made before the nodes' machines were known.
+  for (NodeId n{0}; initial_tables_fit && tables_->copies() > 1 && n.value < place.nodes; ++n.value)
+    initial_tables_fit =
+        roster.backups[n.value] == table::backup_node_of(n, place, tables_->roster()).value;
   const std::string checkpoint = storage.resumed ? storage.resumed->checkpoint.path() : "";
   const std::string preloaded = std::exchange(preloaded_checkpoint_, "");
   initial_tables_fit &= preloaded.empty() || preloaded == checkpoint;

@@ -30,7 +30,7 @@ class NodeState {
   // and the declarations, which differ only in the addresses of their arrays, must outlive this.
   NodeState(const EngineConfig& config, std::vector<const Declarations*> worker_declarations,
             NodeId self, size_t large_bytes, const steps::Tuning& tuning,
-            const steps::Host& host = {});
+            const steps::Host& host = {}, Roster expected = {});
 
   // Loads the tables ahead of renew(), which would block the event loop and with it the heartbeats.
   void preload(const Resumed& resumed);

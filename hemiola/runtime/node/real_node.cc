@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "hemiola/core/backup_ranks.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
@@ -391,10 +392,24 @@ void RealNode::locate_run() {
            : RemoteRun{setup_.flags};
 }
 
+// On several machines, only the first membership says whose backups this node keeps. It forms as
+// soon as all nodes have connected. With an external store the job may be running already, and
+// would admit this node only when it is ready.
+Roster RealNode::expected_roster() {
+  const EngineConfig& config = setup_.engine();
+  if (is_alone() || place_.host.empty() || place_.joins_later || config.has_external_store() ||
+      node_->declared().replication_factor() == 1)
+    return {};
+  const auto members = cluster_->wait_for_members(ended_.get_token(), config.cluster.join_timeout);
+  if (members.size() != config.cluster.nodes) return {};
+  return {.backups = backup_ranks(members)};
+}
+
 void RealNode::on_ready(const std::exception* failure) {
   if (failure) return refuse(*failure);
   try {
     locate_run();
+    Roster roster = expected_roster();
     const std::lock_guard lock(mutex_);
     if (over_) return;
     node_->attach(*core_, *cluster_,
@@ -406,7 +421,8 @@ void RealNode::on_ready(const std::exception* failure) {
                    .before_summary = [this] { cluster_->reports_stragglers = false; },
                    .host = {std::bind_front(&net::ThreadPool::run,
                                             std::make_shared<net::ThreadPool>(usable_cores())),
-                            is_alone() ? nullptr : std::make_shared<net::MemoryFile>()}});
+                            is_alone() ? nullptr : std::make_shared<net::MemoryFile>()},
+                   .expected_roster = std::move(roster)});
     const Scheme& scheme = *setup_.engine().sync.scheme;
     cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
                              scheme.staleness.bounded()};

@@ -59,6 +59,7 @@ class RealNode {
   void run_loop();
   // Ends the process if its program does not notice in time that the job is over for this node.
   void exit_if_program_hangs();
+  Roster expected_roster();
   void locate_run();
   // Returns false if Program::prepare fails or the job ends meanwhile.
   bool prepare(const Program& program);

@@ -30,10 +30,32 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
     largest_position_ = bytes;
     update_busy_allowance();
   }
+  if (!members_) note_members(event);
   const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
   ClusterStateMachine::on(event, now, out);
   if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});
   if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
+}
+
+// An external launcher does not tell a process that it is a replacement. But the leader sends a
+// member its membership before any heartbeat of that generation.
+void WatchedCluster::note_members(const Event& event) {
+  const auto* changed = std::get_if<MembershipChanged>(std::get_if<Notice>(&event));
+  const auto* arrived = std::get_if<MessageArrived>(&event);
+  const bool is_late =
+      leader_stores_membership_ && arrived && arrived->envelope.kind == Kind::heartbeat &&
+      arrived->envelope.from == NodeId{0} && arrived->envelope.generation > Generation{0};
+  if (!changed && !is_late) return;
+  const std::lock_guard lock(members_mutex_);
+  members_ = changed ? changed->membership.members : std::vector<Member>{};
+  members_changed_.notify_all();
+}
+
+std::vector<Member> WatchedCluster::wait_for_members(const std::stop_token& stop, Duration limit) {
+  std::unique_lock lock(members_mutex_);
+  members_changed_.wait_for(lock, stop, std::chrono::nanoseconds(limit.ns),
+                            [this] { return members_.has_value(); });
+  return members_.value_or(std::vector<Member>{});
 }
 
 // A node sends no heartbeat while it handles an event. An averaging scheme copies or compresses a

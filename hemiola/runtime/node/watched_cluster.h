@@ -4,7 +4,10 @@
 #pragma once
 
 #include <atomic>
+#include <condition_variable>
 #include <functional>
+#include <mutex>
+#include <stop_token>
 
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/events.h"
@@ -21,10 +24,14 @@ class WatchedCluster final : public ClusterStateMachine {
                  const record::NodeRecorder& recorder)
       : ClusterStateMachine(options),
         heartbeat_(options.heartbeat),
+        leader_stores_membership_(options.membership_storage == MembershipStorage::leader),
         events_(events),
         recorder_(recorder) {}
 
   void on(Event& event, Instant now, Outbox& out) override;
+  // Blocks another thread until this node has a membership. Returns no members if it gives up, or
+  // if the job turns out to have begun without this process.
+  std::vector<Member> wait_for_members(const std::stop_token& stop, Duration limit);
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
@@ -42,10 +49,12 @@ class WatchedCluster final : public ClusterStateMachine {
  private:
   void report_stall(const std::string& line, Outbox& out) override;
   void abandon_program(const JobOver& over) override;
+  void note_members(const Event& event);
   void update_busy_allowance();
   void sample_waits(Instant now);
 
   const Duration heartbeat_;
+  const bool leader_stores_membership_;
   EventStream& events_;
   const record::NodeRecorder& recorder_;
   // In bytes. Each 8 MiB allow one more second of silence.
@@ -55,6 +64,9 @@ class WatchedCluster final : public ClusterStateMachine {
   Duration counted_;    // the same, without the periods in which this process was suspended
   StragglerDetector stragglers_;
   CommunicationDetector communication_;
+  std::mutex members_mutex_;
+  std::condition_variable_any members_changed_;
+  std::optional<std::vector<Member>> members_;
 };
 
 }  // namespace hemiola::runtime
