@@ -71,6 +71,13 @@ def tables():
             work()
 
 
+def large_table():
+    run = hemiola.join()
+    run.table("rows", rows=10_000, dim=10_000)  # 400 MB
+    for _ in epochs(run):
+        work()
+
+
 def pytorch():
     import hemiola.torch
     import torch
@@ -97,4 +104,4 @@ if __name__ == "__main__":
     assert not Path("broken").exists()
     while Path("loading").exists():
         work()
-    {mode.__name__: mode for mode in (exact_steps, tables, pytorch)}[sys.argv[1]]()
+    {mode.__name__: mode for mode in (exact_steps, tables, large_table, pytorch)}[sys.argv[1]]()

@@ -42,8 +42,15 @@ std::optional<TableLoad> load_if_short_of_memory(WorkerGeneration& generation, u
     own[1 + place.self.value] = static_cast<double>(watch->room());
   }
   const auto sums = generation.sum(std::move(own));
-  return TableLoad{static_cast<uint64_t>(sums[0]), copies, place.nodes,
-                   static_cast<uint64_t>(*std::min_element(sums.begin() + 1, sums.end()))};
+  std::vector<TableLoad> loads;
+  for (NodeId n{0}; n.value < place.nodes; ++n.value) {
+    loads.push_back({static_cast<uint64_t>(sums[0]), copies, place.nodes,
+                     static_cast<uint64_t>(sums[1 + n.value]),
+                     generation.node.tables.roster().nodes_backed_up_by(n)});
+  }
+  return std::ranges::min(loads, {}, [](const TableLoad& load) {
+    return static_cast<int64_t>(load.room) - static_cast<int64_t>(load.bytes_per_node());
+  });
 }
 
 // The first worker of each node saves the model. The other workers wait, so that no row changes

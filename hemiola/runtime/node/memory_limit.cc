@@ -144,14 +144,17 @@ void check_memory(const EngineConfig& config, std::span<const TableSpec> tables,
 }
 
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
-                             uint32_t copies, const Manifest* resumed, uint64_t memory) {
-  TableLoad load{0, copies, config.cluster.nodes, room_for_rows_in(memory)};
+                             uint32_t copies, const Manifest* resumed, uint64_t memory,
+                             uint32_t backed_up_nodes) {
+  TableLoad load{0, copies, config.cluster.nodes, room_for_rows_in(memory), backed_up_nodes};
   for (const TableSpec& table : tables) load.bytes += bytes_of(table, resumed);
   if (load.fits()) return;
   throw Error("the tables do not fit into memory: " + load.advice(), ErrorCode::out_of_memory);
 }
 
-uint64_t TableLoad::bytes_per_node() const { return bytes * std::min(copies, nodes) / nodes; }
+uint64_t TableLoad::bytes_per_node() const {
+  return bytes * (std::min(copies, nodes) > 1 ? 1 + backed_up_nodes : 1) / nodes;
+}
 
 uint64_t TableLoad::nodes_needed() const {
   const uint64_t all = (bytes + bytes / 10) * copies;
@@ -159,6 +162,14 @@ uint64_t TableLoad::nodes_needed() const {
 }
 
 std::string TableLoad::advice() const {
+  if (copies > 1 && backed_up_nodes > 1) {
+    return fmt::format(
+        "they take {}, and one machine runs most of the {} nodes, so a node elsewhere must keep "
+        "the backups of {} of them; it needs {} for rows, but has room for {}; give the machines "
+        "similar numbers of nodes, add a machine, or set sync.copies=1",
+        human_bytes(bytes), nodes, backed_up_nodes, human_bytes(bytes_per_node()),
+        human_bytes(room));
+  }
   return fmt::format(
       "they take {}, so with sync.copies={} the job needs at least {} nodes; it has {}, each with "
       "room for {} of rows",

@@ -30,15 +30,17 @@ uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 // Throws Error if the scheme's replicas need more than `memory` bytes on a node.
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
 // Throws Error if nodes of `memory` bytes cannot hold `copies` copies of the tables. Sparse tables
-// have their size in `resumed`, which may be null.
+// have their size in `resumed`, which may be null. For `backed_up_nodes`, see TableLoad.
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
-                             uint32_t copies, const Manifest* resumed, uint64_t memory);
+                             uint32_t copies, const Manifest* resumed, uint64_t memory,
+                             uint32_t backed_up_nodes = 1);
 
 struct TableLoad {
   uint64_t bytes = 0;  // of one copy of all tables
   uint32_t copies = 1;
   uint32_t nodes = 1;
-  uint64_t room = 0;  // the bytes available for rows, on the node that has the fewest
+  uint64_t room = 0;  // the bytes available for rows, on the node that is shortest of them
+  uint32_t backed_up_nodes = 1;  // how many nodes have their backups on that node
 
   uint64_t bytes_per_node() const;
   bool fits() const { return bytes_per_node() <= room; }

@@ -177,7 +177,7 @@ void Node::watch_memory() {
                   driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
   if (attachment_.joins_later) return;
   require_room_for_tables(config_, declared().specs(), declared().replication_factor(), nullptr,
-                          memory_->limit());
+                          memory_->limit(), attachment_.expected_roster.nodes_backed_up_by(self_));
 }
 
 void Node::enter_folder() {
@@ -210,7 +210,8 @@ void Node::open_run(bool joins_later) {
   resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
   if (resumed_ && memory_ && !joins_later) {
     require_room_for_tables(config_, declared().specs(), declared().replication_factor(),
-                            &resumed_->checkpoint.manifest(), memory_->limit());
+                            &resumed_->checkpoint.manifest(), memory_->limit(),
+                            attachment_.expected_roster.nodes_backed_up_by(self_));
   }
   checkpoints_.reset();
   const bool allowed = !driver_.simulated || setup_.config.simulation.checkpoints;

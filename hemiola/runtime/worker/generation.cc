@@ -87,8 +87,11 @@ void WorkerGeneration::stop_if_short_of_memory(uint64_t incoming_bytes) {
 void WorkerGeneration::check_memory_for_new_share() {
   const TableSet::Memory used = node.tables.memory();
   const double owned = sum({is_first_of_node() ? static_cast<double>(used.owned_bytes) : 0})[0];
-  const uint64_t share =
-      TableLoad{static_cast<uint64_t>(owned), node.tables.copies(), place().nodes}.bytes_per_node();
+  const TableLoad load{.bytes = static_cast<uint64_t>(owned),
+                       .copies = node.tables.copies(),
+                       .nodes = place().nodes,
+                       .backed_up_nodes = node.tables.roster().nodes_backed_up_by(place().self)};
+  const uint64_t share = load.bytes_per_node();
   stop_if_short_of_memory(share - std::min(share, used.owned_bytes + used.backup_bytes));
   if (any(node.memory->is_short())) node.tables.pause_copying = true;
 }

@@ -5,6 +5,7 @@
 // those of a departed node, and gives a fair share to nodes that have joined.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -21,6 +22,10 @@ struct Roster {
   uint32_t generation = 1;
   // The result of backup_ranks(). If this is empty, all nodes count as being on one machine.
   std::vector<uint32_t> backups = {};
+
+  uint32_t nodes_backed_up_by(NodeId rank) const {
+    return backups.empty() ? 1 : static_cast<uint32_t>(std::ranges::count(backups, rank.value));
+  }
 };
 
 namespace table {
