@@ -141,8 +141,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (work_.rows_recovered().lost() > 0 && options_.needs_every_update &&
       !options_.allow_row_reset) {
     return end(Result::retryable,
-               "some rows were lost with all nodes that had them, so an `exact` table would have "
-               "wrong values; continue from the last checkpoint with --resume",
+               "some rows were lost with all nodes that had them, so they would lack "
+               "finished work; continue from the last checkpoint with --resume",
                now, out, ErrorCode::state_lost);
   }
   phase_ = Phase::running;

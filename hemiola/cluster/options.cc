@@ -98,8 +98,8 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(1, 4096)
       .only(if_fault_tolerant);
   s.add("cluster.allow_row_reset", o.allow_row_reset,
-        "continue after all copies of some rows are lost, even if these rows must be reset to "
-        "their initial values, or if an exact table then has wrong counts")
+        "continue after all copies of some rows are lost, although these rows go back to the "
+        "last checkpoint or to their initial values")
       .only(if_fault_tolerant);
   s.add("cluster.max_nodes", o.max_nodes,
         "maximum number of nodes at a time, including those that join later; 0: cluster.nodes, or "

@@ -266,6 +266,27 @@ TEST(UserProgram, Misuse_of_the_api_is_reported_with_an_explanation_and_no_worke
                [&] { simulate(silent({.nodes = 4, .simulation = two_at_once}), Counting()); });
 }
 
+TEST(UserProgram, A_job_that_loses_rows_with_their_backups_ends_and_lacks_nothing_after_a_resume) {
+  std::vector<float> counts;
+  const auto count = [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 40});
+    for ([[maybe_unused]] const int epoch : run.epochs(4)) {
+      for (const Examples block : run.blocks(40, 1)) {
+        table.push({block[0]}, std::vector{1.0F});
+        run.step(1);
+      }
+    }
+    counts = table.values();
+  };
+  const Config job{.nodes = 4,
+                   .settings = {"checkpoint.every=1 epoch"},
+                   .simulation = {.ns_per_example = 1e8, .kills = {{1, 2.7}, {2, 2.7}}}};
+  const test::TempFolder folder;
+  expect_error(ErrorCode::state_lost, [&] { simulate(in_folder(folder, job), count); });
+  simulate(resuming(in_folder(folder, {.nodes = 2})), count);
+  EXPECT_EQ(counts, std::vector(40, 4.0F));
+}
+
 TEST(UserProgram, Optimizer_state_follows_the_parameters_in_a_row_and_starts_as_zeros) {
   for (const int nodes : {1, 3}) {
     simulate(silent({.nodes = nodes}), [&](hemiola::Run& run) {

@@ -81,7 +81,8 @@ def test_an_interrupted_run_whose_nodes_are_all_killed_exits_with_the_retry_code
 
 def test_rows_that_fell_back_to_a_checkpoint_count_as_lost_also_after_a_resume(hemiola):
     hemiola.write("count.toml", "")
-    words = ["train", "count.toml", *COUNT, "--nodes=4", "checkpoint.every=2 epochs", "--out=out"]
+    words = ["train", "count.toml", *COUNT, "--nodes=4", "checkpoint.every=2 epochs", "--out=out",
+             "cluster.allow_row_reset=true"]
     run = hemiola.start(*words, "train.epochs=5000", *STALL_1MS)
     try:
         wait_until(lambda: any(hemiola.folder.glob("out/checkpoints/*/manifest.json")),

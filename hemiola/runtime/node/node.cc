@@ -128,7 +128,8 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
   cluster.link_to(link_for_cluster());
   cluster.admit_only_on_request();
-  cluster.set_needs_every_update(declared().has_stamps());
+  // Only a job without backups has agreed that a failure may set rows back.
+  cluster.set_needs_every_update(declared().has_stamps() || declared().replication_factor() > 1);
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
   if (self_.value != 0 || attachment_.joins_later) return;
   if (const std::string& text = declared().description().text; !text.empty()) {
