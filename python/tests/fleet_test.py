@@ -175,6 +175,18 @@ def test_strangers_get_nothing_and_keep_nobody_out(network, fleet):
     assert fleet.finish(first, second)["nodes_lost"] == 0
 
 
+def test_a_node_of_an_external_launcher_asks_for_tls_between_machines(network, fleet):
+    Path("token").touch(0o600)
+    Path("token").write_text(fleet.token)
+    node = subprocess.Popen(
+        [*network.public("a").enter, "RANK=1", "WORLD_SIZE=2", f"MASTER_ADDR={fleet.home.address}",
+         "MASTER_PORT=1", "HEMIOLA_SETTINGS=cluster.secret_file=../token", sys.executable, "-c",
+         "import hemiola; hemiola.join().barrier()"])
+    listen = "import socket; print(socket.create_server(('', 2)).accept()[0].recv(64)[24])"
+    assert fleet.home.shell(f'timeout 60 {sys.executable} -c "{listen}"') == "1\n"
+    node.kill()
+
+
 HOSTILE = r"""
 import glob, sys, hemiola
 run = hemiola.join()
