@@ -1,9 +1,9 @@
 // One authenticated connection to a peer, with or without TLS. It never blocks, and only the holder
 // of the loop lock may use it.
 //
-// Exact steps keep megabytes in flight, and a heartbeat behind them would make a healthy node look
-// silent. Their messages are therefore *bulk*: they keep their order among themselves, but other
-// messages overtake every bulk frame whose sending has not begun.
+// Exact steps and file transfers keep megabytes in flight, and a heartbeat behind them would make a
+// healthy node look silent. Their messages are therefore *bulk*: they keep their order among
+// themselves, but other messages overtake every bulk frame whose sending has not begun.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,9 @@
 
 namespace hemiola::net {
 
-constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::steps; }
+constexpr bool is_bulk(Kind kind) {
+  return machine_of(kind) == StateMachineId::steps || machine_of(kind) == StateMachineId::files;
+}
 
 // A message that has not been framed yet.
 struct WaitingMessage {

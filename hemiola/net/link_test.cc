@@ -103,7 +103,8 @@ void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
   while (!(sender.ready() && pair.links[1]->ready()) && !pair.is_broken()) pair.exchange();
   const Bytes large = filled(256 << 10, 'x'), small = filled(10, 'y');
   for (uint32_t i = 0; i < kFrames; ++i) {
-    sender.add(Kind::partial_sum, Generation{i}, i % 8 == 7 ? small : large);
+    sender.add(i % 2 ? Kind::partial_sum : Kind::give_file, Generation{i},
+               i % 8 == 7 ? small : large);
   }
   sender.flush();
   EXPECT_TRUE(sender.blocked());
@@ -124,7 +125,7 @@ void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
   }
 }
 
-TEST(Link, A_heartbeat_overtakes_model_data_which_keep_their_order) {
+TEST(Link, A_heartbeat_overtakes_model_data_and_files_which_keep_their_order) {
   for (const bool encrypted : {false, true}) {
     for (const bool tcp : {false, true}) {
       SCOPED_TRACE(testing::Message() << "encrypted " << encrypted << ", tcp " << tcp);
