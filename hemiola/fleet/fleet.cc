@@ -27,13 +27,8 @@ net::Address listening_address(const std::string& text) try {
 
 }  // namespace
 
-Fleet::Connection::Connection(net::Connector::Result result, const Fleet& fleet, Instant now)
-    : id(random_id()),
-      address(result.address),
-      channel(std::move(result), now),
-      incoming([this, &fleet](const Offer& offer) {
-        return fleet.results_.place_for(offer, fleet.roster_.role_of(machine));
-      }) {}
+Fleet::Connection::Connection(net::Connector::Result result, Instant now)
+    : id(random_id()), address(result.address), channel(std::move(result), now) {}
 
 Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
              ProgressOf progress_of)
@@ -131,8 +126,7 @@ uint32_t Fleet::begin(const Flags& flags) {
         {"cluster.max_nodes", std::to_string(config_.max_nodes()), "the launcher"});
   }
   roster_.begin(random_id(), std::move(common), config_.max_nodes());
-  owes_first_files_ = (flags.resume || !options_.inputs.empty()) &&
-                      !roster_.status_of(roster_.leader()).sees_run_folder;
+  if (!roster_.status_of(roster_.leader()).sees_run_folder) open_first_files(flags.resume);
   return roster_.common_startup().nodes;
 }
 
@@ -149,7 +143,7 @@ void Fleet::start(const NodePlace& place, uint32_t restarts) {
 
 // Machines may return or be replaced, so a job that has ended for the lack of them starts again.
 void Fleet::end(JobPolicy::Result& result) {
-  owes_first_files_ = false;
+  first_files_.clear();
   const bool has_succeeded =
       result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
   if (has_succeeded && !refusals_.empty()) {
@@ -226,16 +220,15 @@ void Fleet::send_dismissals() {
 
 void Fleet::send_orders() {
   send_dismissals();
-  if (!roster_.has(roster_.leader())) owes_first_files_ = false;
-  roster_.hold_starts(owes_first_files_);
+  if (!roster_.has(roster_.leader())) first_files_.clear();
+  std::erase_if(uploads_, [this](const auto& entry) { return !roster_.has(entry.first); });
+  roster_.hold_starts(!first_files_.empty());
   files_.save(roster_.to_save());
   for (Connection& to : connections_) {
     if (to.machine == 0 || to.is_dismissed) continue;
     if (!roster_.has(to.machine)) to.channel.fail("it was given up");
     const Bytes orders = encode_message(roster_.orders_for(to.machine));
     if (std::exchange(to.orders, as_text(orders)) != as_text(orders)) to.channel.send(orders);
-    if (owes_first_files_ && to.machine == roster_.leader() && to.outgoing.empty())
-      send_first_files(to);
   }
 }
 
@@ -245,23 +238,29 @@ std::string Fleet::copy_of_input(size_t index) const {
   return fmt::format("{}/{}/{}", kInputsFolder, index, file.filename().string());
 }
 
-void Fleet::send_first_files(Connection& to) {
-  to.outgoing = results_.files_to_resume(roster_.common_startup().flags.resume);
+void Fleet::open_first_files(const ResumeFlags& resume) {
+  first_files_ = results_.files_to_resume(resume);
   for (size_t n = 0; n < options_.inputs.size(); ++n) {
-    to.outgoing.push_back(
+    first_files_.push_back(
         OutgoingFiles::file(follow_links(options_.inputs[n].second), copy_of_input(n)));
   }
-  to.send(to.outgoing.front().offer());
+}
+
+IncomingFiles& Fleet::uploads_of(MachineId machine) {
+  const auto choose = [this, machine](const Offer& offer) {
+    return results_.place_for(offer, roster_.role_of(machine));
+  };
+  return uploads_.try_emplace(machine, choose).first->second;
 }
 
 bool Fleet::exchange(std::vector<pollfd> fds) {
   const size_t others = fds.size();
   bool has_more = false;
   for (Connection& to : connections_) {
-    if (!to.outgoing.empty() && !to.channel.is_congested()) {
-      auto chunk = to.outgoing.front().next_chunk();
-      if (chunk) to.send(std::move(*chunk));
-      has_more = has_more || chunk;
+    if (!first_files_.empty() && to.machine == roster_.leader() && !to.channel.is_congested()) {
+      auto message = first_files_.front().next_message();
+      if (message) to.send(std::move(*message));
+      has_more = has_more || message;
     }
     while (!to.relayed.empty() && !to.channel.is_congested())
       to.channel.send(encode_message(to.relayed.pop()));
@@ -297,7 +296,7 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
 }
 
 void Fleet::on_connection(net::Connector::Result result, Instant now) {
-  if (result.fd) return connections_.emplace_back(std::move(result), *this, now).send(welcome_);
+  if (result.fd) return connections_.emplace_back(std::move(result), now).send(welcome_);
   on_closed(result.address, now);
   if (result.refusal == net::Refusal::none || now < next_refusal_notice_) return;
   next_refusal_notice_ = now + kRefusalNoticeInterval;
@@ -336,10 +335,10 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
   } else if (auto* segment = std::get_if<Segment>(&message)) {
     forward(from, std::move(*segment));
   } else if (const auto* offer = std::get_if<Offer>(&message)) {
-    answer(from, from.incoming.on(*offer), now);
+    answer(from, uploads_of(from.machine).on(*offer), now);
   } else if (const auto* chunk = std::get_if<Chunk>(&message)) {
-    const auto last = from.incoming.on(*chunk);
-    if (last && last->error.empty()) refusals_.erase(from.incoming.offer().target());
+    const auto last = uploads_of(from.machine).on(*chunk);
+    if (last && last->error.empty()) refusals_.erase(uploads_of(from.machine).offer().target());
     answer(from, last, now);
   } else if (const auto* reply = std::get_if<Answer>(&message)) {
     on_answer(from, *reply);
@@ -362,6 +361,8 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
       old->machine = 0;
       old->channel.fail("it was replaced");
     }
+    if (!first_files_.empty() && status.machine == roster_.leader())
+      first_files_.front().on_new_channel();
     if (host < hosts_.size()) hosts_.on_attached(host);
     if (host == hosts_.size() || roster_.has(status.machine))
       notice(status.name + " has connected");
@@ -381,7 +382,7 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
     notice(fmt::format("cannot store a result of {}: {}",
                        roster_.has(to.machine) ? roster_.status_of(to.machine).name : to.address,
                        answer->error));
-    if (!answer->may_retry) refusals_[to.incoming.offer().target()] = answer->error;
+    if (!answer->may_retry) refusals_[uploads_of(to.machine).offer().target()] = answer->error;
   }
   disk_fails_since_ =
       answer->may_retry ? std::optional(disk_fails_since_.value_or(now)) : std::nullopt;
@@ -393,7 +394,7 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
 }
 
 void Fleet::on_answer(Connection& from, const Answer& answer) {
-  if (from.outgoing.empty() || !from.outgoing.front().on_answer(answer)) return;
+  if (first_files_.empty() || !first_files_.front().on_answer(answer)) return;
   if (!answer.error.empty()) {
     const std::string problem =
         fmt::format("cannot send the checkpoint or the data to {}: {}", from.address, answer.error);
@@ -401,9 +402,7 @@ void Fleet::on_answer(Connection& from, const Answer& answer) {
     from.is_dismissed = true;
     return roster_.refuse(from.machine, problem);
   }
-  from.outgoing.pop_front();
-  if (!from.outgoing.empty()) return from.send(from.outgoing.front().offer());
-  owes_first_files_ = false;
+  first_files_.pop_front();
   has_news_ = true;
 }
 

@@ -42,7 +42,7 @@ class Fleet final : public Machines {
 
  private:
   struct Connection {
-    Connection(net::Connector::Result result, const Fleet& fleet, Instant now);
+    Connection(net::Connector::Result result, Instant now);
     void send(Message message) { channel.send(encode_message(std::move(message))); }
     void send(Segment segment) { relayed.push(std::move(segment)); }
 
@@ -52,8 +52,6 @@ class Fleet final : public Machines {
     MachineId machine = 0;  // 0 until its first Status
     bool is_dismissed = false;
     std::string orders;  // the last that were sent
-    IncomingFiles incoming;
-    std::deque<OutgoingFiles> outgoing;
     RelayQueue relayed;
   };
 
@@ -62,7 +60,8 @@ class Fleet final : public Machines {
   std::string copy_of_input(size_t index) const;
   void send_dismissals();
   void send_orders();
-  void send_first_files(Connection& to);
+  void open_first_files(const ResumeFlags& resume);
+  IncomingFiles& uploads_of(MachineId machine);
   // Returns false if one of `fds` is ready, or the roster may have changed.
   bool exchange(std::vector<pollfd> fds);
   void on_connection(net::Connector::Result result, Instant now);
@@ -95,7 +94,9 @@ class Fleet final : public Machines {
 
   bool has_begun_ = false;  // an attempt
   std::optional<Instant> lacks_machines_since_;
-  bool owes_first_files_ = false;  // node 0's machine still lacks the checkpoint or the inputs
+  // These outlast the channels.
+  std::map<MachineId, IncomingFiles> uploads_;
+  std::deque<OutgoingFiles> first_files_;  // the checkpoint and inputs that node 0's machine lacks
   std::optional<Instant> disk_fails_since_;
   // Why results were not stored, by their path, until a later version is.
   std::map<std::string, std::string> refusals_;

@@ -117,7 +117,8 @@ struct Segment {
   auto fields() { return std::tie(peer, ticket, offset, acked, bytes, ends, resets); }
 };
 
-// Files for one folder (transfer.h). A new offer cancels the previous one.
+// Files for one folder (transfer.h). A new offer cancels the previous one, and a repeated one
+// continues it.
 struct Offer {
   uint64_t id = 0;
   std::string folder;             // within the run's folder
@@ -144,7 +145,8 @@ struct Answer {
   bool wants_chunks = false;  // if not, the transfer is over
   std::string error;
   bool may_retry = false;
-  auto fields() { return std::tie(offer, wants_chunks, error, may_retry); }
+  uint64_t received_bytes = 0;  // of all files; the next chunk follows these
+  auto fields() { return std::tie(offer, wants_chunks, error, may_retry, received_bytes); }
 };
 
 // What the launcher keeps on disk for its successor.

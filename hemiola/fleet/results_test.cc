@@ -49,7 +49,7 @@ class Uploads : public testing::Test {
     return folder;
   }
 
-  // Passes at most that many messages over a channel, which then breaks.
+  // Passes at most that many messages over a channel, and then the launcher restarts.
   void upload(uint64_t messages = 100) {
     IncomingFiles incoming(choose_);
     workspace_->on_new_channel();
@@ -65,7 +65,8 @@ class Uploads : public testing::Test {
   static void transfer(OutgoingFiles files, const IncomingFiles::Choose& choose) {
     IncomingFiles incoming(choose);
     auto answer = incoming.on(files.offer());
-    while (!answer || !files.on_answer(*answer)) answer = incoming.on(files.next_chunk().value());
+    while (!answer || !files.on_answer(*answer))
+      answer = incoming.on(std::get<Chunk>(files.next_message().value()));
     EXPECT_EQ(answer->error, "");
   }
 
@@ -123,6 +124,28 @@ TEST_F(Uploads, A_model_arrives_whole_or_not_at_all_wherever_the_channel_breaks)
     EXPECT_FALSE(workspace_->is_uploading());
   }
   EXPECT_FALSE(workspace_->next_message(now_ + seconds(10)));
+}
+
+TEST_F(Uploads, A_transfer_continues_over_channels_that_break_with_messages_in_flight) {
+  Random random(1);
+  std::string rows;
+  while (rows.size() < 1'000'000) rows += std::to_string(random.below(1000));
+  save(1, 10, rows);
+  IncomingFiles incoming(choose_);
+  size_t received = 0;
+  for (int channels = 0; channels < 1000 && checkpoints().empty(); ++channels) {
+    workspace_->on_new_channel();
+    for (int left = 3; left > 0; --left) {
+      const auto message = workspace_->next_message(now_);
+      if (!message || random.chance(0.2)) break;
+      const auto* chunk = std::get_if<Chunk>(&*message);
+      received += chunk ? chunk->bytes.size() : 0;
+      const auto answer = chunk ? incoming.on(*chunk) : incoming.on(std::get<Offer>(*message));
+      if (answer && random.chance(0.8)) workspace_->on(*answer, now_);
+    }
+  }
+  EXPECT_TRUE(launcher_.read("run/checkpoints/ckpt-000001/t.0.safetensors") == rows);
+  EXPECT_EQ(received, 2 * rows.size());
 }
 
 TEST_F(Uploads, The_checkpoint_that_is_furthest_in_training_wins_whatever_its_number_and_sender) {

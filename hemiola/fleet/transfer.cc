@@ -64,14 +64,12 @@ uint64_t file_version(const std::string& path) {
 
 uint64_t OutgoingFiles::add(const std::string& path, const net::Fd& kept) {
   net::Fd fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
-  if (!fd && kept && ::lseek(kept.get(), 0, SEEK_SET) == 0)
-    fd = net::Fd(::fcntl(kept.get(), F_DUPFD_CLOEXEC, 0));
+  if (!fd && kept) fd = net::Fd(::fcntl(kept.get(), F_DUPFD_CLOEXEC, 0));
   struct stat info {};
   if (!fd || ::fstat(fd.get(), &info) != 0)
     throw Error("cannot read " + path + ": " + error_text(errno));
-  const auto bytes = static_cast<uint64_t>(info.st_size);
-  if (bytes > 0) unsent_.emplace_back(std::move(fd), bytes);
-  return bytes;
+  files_.push_back(std::move(fd));
+  return static_cast<uint64_t>(info.st_size);
 }
 
 OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& name,
@@ -111,18 +109,23 @@ OutgoingFiles OutgoingFiles::folder(const std::string& path, const std::string& 
 
 bool OutgoingFiles::on_answer(const Answer& answer) {
   if (answer.offer != offer_.id) return false;
-  is_wanted_ = answer.wants_chunks;
-  return !is_wanted_;
+  phase_ = answer.wants_chunks ? Phase::wanted : Phase::offered;
+  file_ = 0;
+  offset_ = answer.received_bytes;
+  return !answer.wants_chunks;
 }
 
-std::optional<Chunk> OutgoingFiles::next_chunk() {
-  if (!is_wanted_ || unsent_.empty()) return std::nullopt;
-  auto& [fd, left] = unsent_.front();
-  std::string bytes(std::min<uint64_t>(left, kChunkBytes), '\0');
-  if (::read(fd.get(), bytes.data(), bytes.size()) != std::ssize(bytes)) {
+std::optional<Message> OutgoingFiles::next_message() {
+  if (phase_ == Phase::unoffered) return phase_ = Phase::offered, offer_;
+  while (file_ < files_.size() && offset_ >= offer_.files[file_].bytes)
+    offset_ -= offer_.files[file_++].bytes;
+  if (phase_ != Phase::wanted || file_ == files_.size()) return std::nullopt;
+  std::string bytes(std::min<uint64_t>(offer_.files[file_].bytes - offset_, kChunkBytes), '\0');
+  if (::pread(files_[file_].get(), bytes.data(), bytes.size(), static_cast<off_t>(offset_)) !=
+      std::ssize(bytes)) {
     throw Error("cannot read all of " + (offer_.source.empty() ? offer_.folder : offer_.source));
   }
-  if ((left -= bytes.size()) == 0) unsent_.pop_front();
+  offset_ += bytes.size();
   return Chunk{std::move(bytes)};
 }
 
@@ -143,6 +146,8 @@ void require_inside(const std::string& root, const Offer& offer) {
 }
 
 std::optional<Answer> IncomingFiles::on(const Offer& offer) {
+  if (offer.id == offer_.id && !staging_.empty())
+    return Answer{.offer = offer.id, .wants_chunks = true, .received_bytes = received_bytes_};
   discard();
   offer_ = offer;
   const auto begin = [this] {
@@ -178,6 +183,7 @@ std::optional<Answer> IncomingFiles::advance(const std::function<void()>& step) 
 // In the staging folder the files are only numbered.
 void IncomingFiles::append(std::string_view bytes) {
   if (bytes.size() > missing_bytes_) throw Error("a file is longer than announced");
+  received_bytes_ += bytes.size();
   if (!bytes.empty()) checksums_.back() = crc32(std::as_bytes(std::span(bytes)), checksums_.back());
   while (!bytes.empty()) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
@@ -222,7 +228,7 @@ void IncomingFiles::move_to(const Place& place) {
 void IncomingFiles::discard() {
   file_.reset();
   checksums_.clear();
-  missing_bytes_ = 0;
+  received_bytes_ = missing_bytes_ = 0;
   std::error_code ignored;
   if (!staging_.empty()) std::filesystem::remove_all(std::exchange(staging_, {}), ignored);
 }

@@ -1,6 +1,6 @@
 // Sends files over a channel: Offer, Answer, Chunks, Answer. The receiver collects them in a folder
 // of its own, verifies them against their manifest, and moves them into place, the manifest last.
-// A broken transfer starts again.
+// On a new channel the sender repeats its offer, and the answer says where to continue.
 #pragma once
 
 #include <deque>
@@ -29,22 +29,25 @@ class OutgoingFiles {
   const Offer& offer() const { return offer_; }
   // Returns true if it ends this transfer.
   bool on_answer(const Answer& answer);
-  // Nothing unless the receiver wants more. Throws Error if a file has shrunk.
-  std::optional<Chunk> next_chunk();
+  // The Offer, and then Chunks while the receiver wants them. Throws Error if a file has shrunk.
+  std::optional<Message> next_message();
+  void on_new_channel() { phase_ = Phase::unoffered; }
 
  private:
   uint64_t add(const std::string& path, const net::Fd& kept = {});  // returns its size
 
   Offer offer_;
-  std::deque<std::pair<net::Fd, uint64_t>> unsent_;  // with the bytes that are left
-  bool is_wanted_ = false;
+  std::vector<net::Fd> files_;
+  enum class Phase : uint8_t { unoffered, offered, wanted } phase_ = Phase::unoffered;
+  size_t file_ = 0;
+  uint64_t offset_ = 0;  // from the start of that file
 };
 
 // Throws Error if the offer's files would be outside `root`, also by way of a symbolic link, or
 // if their paths are impossible, which no retry would change.
 void require_inside(const std::string& root, const Offer& offer);
 
-// The receiving end of one channel. Errors become answers.
+// The receiving end for one sender. Errors become answers.
 class IncomingFiles {
  public:
   // Where the files go.
@@ -79,6 +82,7 @@ class IncomingFiles {
   const Choose choose_;
   Offer offer_;
   std::string staging_;  // empty unless a transfer is under way
+  uint64_t received_bytes_ = 0;
   net::Fd file_;
   uint64_t missing_bytes_ = 0;       // of file_
   std::vector<uint32_t> checksums_;  // of the files that have begun

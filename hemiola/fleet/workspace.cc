@@ -155,9 +155,8 @@ std::optional<Message> Workspace::next_message(Instant now) {
   }
   while (!queue_.empty() && now >= next_try_) {
     try {
-      if (sending_) return sending_->next_chunk();
-      open(queue_.front());
-      if (sending_) return sending_->offer();
+      if (!sending_) open(queue_.front());
+      if (sending_) return sending_->next_message();
       finish("");
     } catch (const Error& error) {
       finish(error.what());  // the next scan finds a result that was being replaced

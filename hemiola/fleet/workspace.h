@@ -32,7 +32,9 @@ class Workspace {
   // The next Offer or Chunk.
   std::optional<Message> next_message(Instant now);
   void on(const Answer& answer, Instant now);
-  void on_new_channel() { sending_.reset(); }
+  void on_new_channel() {
+    if (sending_) sending_->on_new_channel();
+  }
   bool is_uploading() const { return !queue_.empty() || !withdrawn_.empty(); }
 
   // For the files that the launcher sends.
