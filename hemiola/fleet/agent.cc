@@ -26,6 +26,7 @@ constexpr int kAgentIntervalMs = 100;
 // If the launcher is gone for all, the leader stops the job. The others leave this much later, in
 // case it is gone only for them.
 constexpr Duration kLeadersHeadStart = seconds(30);
+constexpr Duration kLateCheckpoint = seconds(60), kWarningInterval = seconds(600);
 constexpr size_t kMaxUnsentPrints = 1000;
 
 class Agent {
@@ -50,6 +51,7 @@ class Agent {
       gateway_.serve(now_);
       has_more = is_attached_ && send_bulk();
       if (is_attached_) send_status();
+      if (is_attached_) warn_of_late_checkpoint();
     }
     children_.clear();
     const int code = dismissal_->exit_code;
@@ -110,6 +112,16 @@ class Agent {
         is_edited ? "another version of the script" : "other arguments");
     print_notice(text);
     tell_launcher(text);
+  }
+
+  void warn_of_late_checkpoint() {
+    const Duration delay = workspace_->checkpoint_delay(now_);
+    if (delay < kLateCheckpoint || now_ < next_warning_) return;
+    next_warning_ = now_ + kWarningInterval;
+    tell_launcher(
+        fmt::format("warning: a checkpoint has been on its way to the launcher for {}; if all "
+                    "machines are lost, the job resumes from an older state",
+                    human_seconds(delay.seconds())));
   }
 
   void on(const Welcome& welcome) {
@@ -355,6 +367,7 @@ class Agent {
   Welcome welcome_{.patience = ClusterOptions().patience};
   std::string last_status_, last_error_, other_run_;
   uint64_t attempt_ = 0;
+  Instant next_warning_;
   bool leads_ = false, is_leaving_ = false, stops_job_ = false;
   std::optional<Dismissal> dismissal_;
 

@@ -148,6 +148,18 @@ TEST_F(Uploads, A_transfer_continues_over_channels_that_break_with_messages_in_f
   EXPECT_EQ(received, 2 * rows.size());
 }
 
+TEST_F(Uploads, A_checkpoint_is_late_from_its_appearance_until_its_arrival) {
+  const auto delay_a_minute_later = [this] {
+    return workspace_->checkpoint_delay(now_ = now_ + seconds(60)).seconds();
+  };
+  EXPECT_EQ(delay_a_minute_later(), 0);
+  save(1, 10);
+  EXPECT_EQ(delay_a_minute_later(), 0);
+  EXPECT_DOUBLE_EQ(delay_a_minute_later(), 60);
+  upload();
+  EXPECT_EQ(delay_a_minute_later() + delay_a_minute_later(), 0);
+}
+
 TEST_F(Uploads, The_checkpoint_that_is_furthest_in_training_wins_whatever_its_number_and_sender) {
   role_ = Role::other;
   const auto after = [this](uint32_t number, uint32_t progress) {

@@ -25,6 +25,15 @@ time_t change_time(const std::string& path) {
   return info.st_ctime;
 }
 
+// Returns `folder` if there is none.
+std::string newest_checkpoint_in(const std::string& folder) {
+  std::string path = folder;
+  for (const CheckpointPlace& checkpoint : checkpoints_in(folder)) {
+    if (has_manifest(checkpoint.path)) path = checkpoint.path;
+  }
+  return path;
+}
+
 // Empty unless `path` is inside `folder`.
 fs::path relative_to(const fs::path& folder, const fs::path& path) {
   const fs::path relative = path.lexically_relative(fs::weakly_canonical(folder));
@@ -130,10 +139,8 @@ void Workspace::on_process_end(bool as_leader) {
 }
 
 void Workspace::open(const Upload& upload) {
-  std::string path = upload.path;
-  for (const CheckpointPlace& checkpoint : checkpoints_in(upload.path)) {
-    if (has_manifest(checkpoint.path)) path = checkpoint.path;
-  }
+  const std::string path =
+      upload.name == "checkpoints" ? newest_checkpoint_in(upload.path) : upload.path;
   sending_version_ =
       file_version(upload.has_manifest ? fs::path(path) / kManifestFile : fs::path(path));
   if (path.empty()) {
@@ -173,9 +180,19 @@ void Workspace::on(const Answer& answer, Instant now) {
   }
   const std::string& name = queue_.front().name;
   sent_versions_[name] = sending_version_;
+  if (name == "checkpoints") behind_since_.reset();
   // With a new checkpoint the launcher drops the report and the summary as outdated.
   if (name == "checkpoints") sent_versions_["record.json"] = sent_versions_["summary.json"] = 0;
   finish(answer.error);
+}
+
+Duration Workspace::checkpoint_delay(Instant now) {
+  if (!is_shared() && !behind_since_ && now >= next_delay_check_) {
+    next_delay_check_ = now + kScanInterval;
+    const fs::path newest = newest_checkpoint_in(path_ + "/checkpoints");
+    if (file_version(newest / kManifestFile) != sent_versions_["checkpoints"]) behind_since_ = now;
+  }
+  return now - behind_since_.value_or(now);
 }
 
 void Workspace::finish(const std::string& error) {

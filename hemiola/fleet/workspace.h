@@ -36,6 +36,8 @@ class Workspace {
     if (sending_) sending_->on_new_channel();
   }
   bool is_uploading() const { return !queue_.empty() || !withdrawn_.empty(); }
+  // For how long this machine has had a checkpoint to upload, without any arriving. Call it often.
+  Duration checkpoint_delay(Instant now);
 
   // For the files that the launcher sends.
   IncomingFiles::Place place_for(const Offer& offer);
@@ -70,7 +72,8 @@ class Workspace {
   std::optional<OutgoingFiles> sending_;  // the first of the queue
   uint64_t sending_version_ = 0;
   std::map<std::string, uint64_t> sent_versions_;  // by name
-  Instant next_scan_, next_try_;
+  Instant next_scan_, next_try_, next_delay_check_;
+  std::optional<Instant> behind_since_;
 };
 
 }  // namespace hemiola::fleet
