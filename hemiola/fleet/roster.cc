@@ -231,14 +231,26 @@ void Roster::update(Instant now) {
   }
   for (const MachineId id : gone) remove(id);
   has_waited_ = last_heard - hears_since_ >= silence_limit_;
+  give_up_unreachable_processes();
+}
 
+void Roster::give_up_unreachable_processes() {
+  const auto is_cut_off = [this](const Member& member) {
+    const auto p = processes_.find(member.node.value);
+    return p != processes_.end() && p->second.state.running &&
+           now_ - machines_.at(p->second.machine).last_heard > kOutage;
+  };
+  const bool hears_no_member =
+      membership_.nodes() > 0 && std::ranges::all_of(membership_.members, is_cut_off);
   for (auto& [node, p] : processes_) {
     if (!p.state.running || (!p.orders.kill && p.orders.signal == 0)) continue;
     // The order will not reach it. A stop waits longer than a kill, because it would save.
     const Machine& machine = machines_.at(p.machine);
     const bool is_away =
-        !is_heard(machine) && (p.orders.kill || now - machine.last_heard >= silence_limit_);
+        !is_heard(machine) && (p.orders.kill || now_ - machine.last_heard >= silence_limit_);
     if (!holds_starts_ && !is_away) continue;
+    has_failed_to_stop_ = hears_no_member && p.orders.signal != 0;
+    if (has_failed_to_stop_) return;
     end_unseen(p.state);
     p.state.killed_by_supervisor = true;
   }

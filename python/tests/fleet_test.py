@@ -257,12 +257,16 @@ def test_a_launcher_is_restarted_before_the_run_has_any_result(network, fleet):
     assert notes("starts") == ["a"]
 
 
-def test_a_stop_does_not_wait_for_ever_for_machines_that_have_vanished(network, fleet):
+def test_a_stop_that_reaches_no_machine_gives_up_and_loses_no_work(network, fleet):
     fleet.listen(IMPATIENT)
-    fleet.add(a := network.public("a"))
-    a.vanish()
+    agent = fleet.add(a := network.public("a"))
+    a.shell("ip link set own down")
     fleet.launcher.terminate()
     assert exit_codes(fleet.launcher) == [RETRY]
+    a.shell("ip link set own up")
+    fleet.listen("--resume")
+    fleet.finish(agent)
+    assert notes("starts") == ["a"]
 
 
 def test_the_launchers_own_node_replaces_an_uploaded_file(network, fleet):
