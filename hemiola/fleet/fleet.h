@@ -34,6 +34,7 @@ class Fleet final : public Machines {
   }
   void kill(uint32_t node) override { roster_.orders_for_node(node).kill = true; }
   std::optional<Membership> membership() const override { return roster_.membership(); }
+  void retire(uint32_t node) override { roster_.retire(node); }
   std::vector<uint32_t> take_added_nodes() override { return roster_.take_added_nodes(); }
   std::vector<uint32_t> take_removed_nodes() override { return roster_.take_removed_nodes(); }
   bool is_collecting() override { return roster_.is_collecting(); }

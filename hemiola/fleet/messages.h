@@ -149,6 +149,14 @@ struct Answer {
   auto fields() { return std::tie(offer, wants_chunks, error, may_retry, received_bytes); }
 };
 
+// Where a node runs.
+struct Slot {
+  MachineId machine = 0;
+  uint32_t local_rank = 0;
+  auto fields() { return std::tie(machine, local_rank); }
+  auto operator<=>(const Slot&) const = default;
+};
+
 // What the launcher keeps on disk for its successor.
 struct SavedAttempt {
   struct Process {
@@ -166,7 +174,8 @@ struct SavedAttempt {
   uint32_t max_nodes = 0;
   Membership membership;
   std::vector<Process> processes;
-  auto fields() { return std::tie(id, startup, max_nodes, membership, processes); }
+  std::vector<Slot> retired;
+  auto fields() { return std::tie(id, startup, max_nodes, membership, processes, retired); }
 };
 
 // The launcher's first message over ssh, which precedes the channel (hosts.h).

@@ -36,7 +36,8 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
       hears_since_(now),
       attempt_(saved.id),
       max_nodes_(saved.max_nodes),
-      membership_(saved.membership) {
+      membership_(saved.membership),
+      retired_(saved.retired.begin(), saved.retired.end()) {
   if (saved.processes.empty()) return;
   common_ = decode_startup_message(Bytes::copy_of(saved.startup));
   for (const SavedAttempt::Process& p : saved.processes) {
@@ -61,6 +62,7 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
 
 SavedAttempt Roster::to_save() const {
   SavedAttempt saved{attempt_, as_text(encode(common_)), max_nodes_, membership_};
+  saved.retired.assign(retired_.begin(), retired_.end());
   for (const auto& [node, p] : processes_) {
     const uint32_t local_rank = places_.contains(node) ? places_.at(node).local_rank : 0;
     saved.processes.push_back({p.machine, p.state.host, node, local_rank, p.state.instance,
@@ -310,7 +312,10 @@ bool Roster::is_settled() const {
 
 uint32_t Roster::slots() const {
   uint32_t sum = 0;
-  for (const Machine* machine : usable_machines()) sum += machine->status.slots;
+  for (const Machine* machine : usable_machines()) {
+    for (uint32_t rank = 0; rank < machine->status.slots; ++rank)
+      sum += !retired_.contains({machine->status.machine, rank});
+  }
   return sum;
 }
 
@@ -348,11 +353,18 @@ uint32_t Roster::nodes_on(MachineId machine) const {
       std::ranges::count(places_, machine, [](const auto& entry) { return entry.second.machine; }));
 }
 
-void Roster::place(uint32_t node, MachineId machine) {
-  Place free{machine};
-  while (std::ranges::any_of(places_, [&](const auto& entry) { return entry.second == free; }))
-    ++free.local_rank;
-  places_[node] = free;
+bool Roster::is_taken(const Slot& slot) const {
+  return std::ranges::any_of(places_, [&](const auto& entry) { return entry.second == slot; });
+}
+
+Slot Roster::free_slot_on(MachineId machine) const {
+  Slot free{machine};
+  while (retired_.contains(free) || is_taken(free)) ++free.local_rank;
+  return free;
+}
+
+void Roster::retire(uint32_t node) {
+  if (places_.contains(node)) retired_.insert(places_.at(node));
 }
 
 // Round-robin, so that the machines can keep each other's backups in equal shares.
@@ -362,10 +374,11 @@ std::vector<uint32_t> Roster::take_added_nodes() {
   const auto nodes = [this](const Machine* machine) { return nodes_on(machine->status.machine); };
   for (uint32_t node = 0; node < max_nodes_; ++node) {
     if (places_.contains(node) || processes_.contains(node)) continue;
-    std::erase_if(machines,
-                  [&](const Machine* machine) { return nodes(machine) >= machine->status.slots; });
+    std::erase_if(machines, [&](const Machine* machine) {
+      return free_slot_on(machine->status.machine).local_rank >= machine->status.slots;
+    });
     if (machines.empty()) break;
-    place(node, std::ranges::min(machines, {}, nodes)->status.machine);
+    places_.emplace(node, free_slot_on(std::ranges::min(machines, {}, nodes)->status.machine));
     added.push_back(node);
   }
   return added;
@@ -374,11 +387,15 @@ std::vector<uint32_t> Roster::take_added_nodes() {
 void Roster::start(StartupMessage startup) {
   NodePlace& where = startup.place;
   const uint32_t node = where.self.value;
+  for (const Slot& slot : retired_) {
+    if (has(slot.machine) && !is_taken(slot)) places_.try_emplace(node, slot);
+  }
   if (!places_.contains(node)) {
     const auto machines = usable_machines();
     if (machines.empty()) throw Error("no machine can run it", ErrorCode::unavailable);
-    place(node, machines[node % machines.size()]->status.machine);
+    places_.emplace(node, free_slot_on(machines[node % machines.size()]->status.machine));
   }
+  retired_.erase(places_.at(node));
   const Status& machine = status_of(places_.at(node).machine);
   where.host = address_of_nodes(machine.name, machine.machine);
   startup.environment["LOCAL_RANK"] = std::to_string(places_.at(node).local_rank);

@@ -67,6 +67,7 @@ class Roster {
   void start(StartupMessage startup);
   std::vector<ProcessState> processes() const;
   void forget(uint32_t node);
+  void retire(uint32_t node);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
   std::vector<uint32_t> take_added_nodes();
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
@@ -106,7 +107,8 @@ class Roster {
   bool is_member(const Process& process) const;
   bool runs_member(MachineId machine) const;
   bool runs_process(MachineId machine) const;
-  void place(uint32_t node, MachineId machine);
+  bool is_taken(const Slot& slot) const;
+  Slot free_slot_on(MachineId machine) const;
   void on_outage_end(MachineId machine, Instant now);
   void take_states(const Status& status);
   void set_leader(uint64_t instance);
@@ -132,12 +134,8 @@ class Roster {
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;
   // By node. A node keeps its place from one process to the next.
-  struct Place {
-    MachineId machine = 0;
-    uint32_t local_rank = 0;
-    bool operator==(const Place&) const = default;
-  };
-  std::map<uint32_t, Place> places_;
+  std::map<uint32_t, Slot> places_;
+  std::set<Slot> retired_;  // also in later attempts, until the user starts a node there
   std::map<uint32_t, Process> processes_;
   std::vector<uint32_t> removed_nodes_;
 

@@ -375,6 +375,27 @@ TEST(Roster, An_unreachable_machine_is_refused_only_if_it_has_announced_its_addr
   }
 }
 
+TEST(Roster, A_retired_node_stays_out_under_the_next_launcher_and_in_the_next_attempt) {
+  std::optional<Roster> roster;
+  const auto launch = [&](const SavedAttempt& saved) {
+    roster.emplace(saved, kSilenceLimit, Instant{});
+    roster->on_status({.machine = 1, .slots = 2}, 1, {}, 0, {});
+    roster->update({});
+  };
+  launch({});
+  roster->begin(1, {}, 4);
+  roster->start({.place = {.self = NodeId{1}, .instance = 1}});
+  roster->retire(0);
+  launch(decode_as<SavedAttempt>(as_text(encode_message(roster->to_save()))).value());
+  EXPECT_TRUE(roster->take_added_nodes().empty());
+  roster->begin(2, {}, 4);
+  EXPECT_EQ(roster->common_startup().nodes, 1u);
+  roster->start({.place = {.instance = 2}});
+  EXPECT_EQ(roster->to_save().processes.at(0).local_rank, 1u);   // the GPU that was not retired
+  roster->start({.place = {.self = NodeId{1}, .instance = 3}});  // as `hemiola join` does
+  EXPECT_EQ(roster->to_save().processes.at(1).local_rank, 0u);
+}
+
 TEST(Roster, A_job_that_is_stopped_while_its_starts_are_held_has_nothing_to_collect) {
   Roster roster({}, kSilenceLimit, {});
   roster.on_status({.machine = 1}, 1, {}, 0, {});

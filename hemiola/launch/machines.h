@@ -42,6 +42,8 @@ class Machines {
   // survive failures, or if its external store cannot be read.
   virtual std::optional<Membership> membership() const = 0;
 
+  // The user has taken this node out of the job, so its machine gets no other in its place.
+  virtual void retire(uint32_t /*node*/) {}
   // The nodes of the machines that have come and gone since the last call.
   virtual std::vector<uint32_t> take_added_nodes() { return {}; }
   virtual std::vector<uint32_t> take_removed_nodes() { return {}; }

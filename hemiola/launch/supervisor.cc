@@ -219,6 +219,7 @@ class Supervisor {
     for (const uint32_t n : leaving) {
       asked_to_leave_.insert(n);
       policy_.on_removed(n);
+      machines_.retire(n);
       if (processes_.contains(n)) machines_.request(n, NodeProcess::Request::leave);
       response.text += fmt::format("asked node {} to leave\n", n);
     }
