@@ -6,7 +6,7 @@
 #include <ctime>
 #include <filesystem>
 #include <optional>
-#include <ostream>
+#include <sstream>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
@@ -102,15 +102,21 @@ int inspect(const InspectOptions& options, std::ostream& out) {
   std::string folder = options.folder;
   while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
   const auto model = find_model(folder);
+  const auto describe = [&](const std::string& path) {
+    std::ostringstream text;
+    const bool is_intact = describe_folder(path, options.fast, text);
+    out << replace_control_characters(text.str());
+    return is_intact;
+  };
   bool newest_is_intact = true;
   if (!model || std::filesystem::exists(folder + "/checkpoints")) {
     for (const CheckpointPlace& place : resolve_checkpoints(folder)) {
       // The folder is empty if the leader failed before any node had written its part.
       if (model && names_in(place.path).empty()) continue;
-      newest_is_intact = describe_folder(place.path, options.fast, out);
+      newest_is_intact = describe(place.path);
     }
   }
-  const bool model_is_intact = !model || describe_folder(*model, options.fast, out);
+  const bool model_is_intact = !model || describe(*model);
   return newest_is_intact && model_is_intact ? 0 : 1;
 }
 

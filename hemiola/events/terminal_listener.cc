@@ -18,6 +18,7 @@
 #include "hemiola/core/text/human.h"
 #include "hemiola/events.h"
 #include "hemiola/events/text_lines.h"
+#include "hemiola/io/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -82,7 +83,7 @@ class TerminalPrinter {
   void operator()(const WaitingForDiskSpace&) {}
   void operator()(const StopRequested&) {}
 
-  void operator()(const TextOutput& event) { print(event.text); }
+  void operator()(const TextOutput& event) { print(replace_control_characters(event.text)); }
   void operator()(const CommunicationBound& event) {
     print(fmt::format("every node spends at least {:.0f} % of its time communicating; {}\n",
                       100 * event.share, event.advice));
@@ -129,11 +130,12 @@ class TerminalPrinter {
 
   void operator()(const RunFailed& event) {
     ticker_.reset();
-    print_log(event.text);
+    print_log(replace_control_characters(event.text));
   }
 
   void operator()(const LogMessage& event) {
-    if (event.level >= Level::warning || output_.verbose) print_log(event.text);
+    if (event.level >= Level::warning || output_.verbose)
+      print_log(replace_control_characters(event.text));
   }
 
  private:

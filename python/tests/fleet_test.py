@@ -206,7 +206,7 @@ def test_a_machine_controls_neither_the_terminal_nor_the_report(network, fleet, 
     for command in "inspect", "report":
         assert "/* foreign */" not in (fleet.run / "report.html").read_text()
         exit_codes(fleet.start(fleet.home, command, "run"))
-    assert "aGk=" in log_of(fleet.home) and not {"\x1b", "\a"} & set(log_of(fleet.home))
+    assert "?]52" in log_of(fleet.home) and not {"\x1b", "\a"} & set(log_of(fleet.home))
 
 
 def test_a_machine_with_other_arguments_causes_a_warning_on_both_sides(network, fleet):
