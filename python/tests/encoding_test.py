@@ -57,3 +57,21 @@ def test_a_tensor_returns_to_its_type_of_device_if_that_is_in_use(round_trip, mo
 def test_a_dtype_cannot_name_another_attribute_of_torch(name):
     with pytest.raises(Error):
         decode({"dtype": name})
+
+
+def test_a_device_cannot_name_another_attribute_of_torch(monkeypatch):
+    monkeypatch.setattr(torch.distributed, "is_initialized", pytest.fail, raising=False)
+    with pytest.raises(Error):
+        decode({"on_device": ["distributed", encode(torch.ones(1), "state")]})
+
+
+@pytest.mark.parametrize("forged", [
+    {"array": ["|V1", [1], {"bytes": "AA=="}]},
+    {"tensor": [{"dtype": "uint8"}, [1000], {"bytes": "AA=="}]},
+    {"tensor": [{"dtype": "uint8"}, [2 ** 60], {"bytes": "AA=="}]},
+    {"tensor": [{"dtype": "qint8"}, [1], {"bytes": "AA=="}]},
+    {"tuple": {"tensor": [{"dtype": "uint8"}, [1000, 0], {"bytes": ""}]}},
+    {"defaultdict": ["eval", []]}, {"pickle": ""}, {}])
+def test_a_malformed_state_is_refused_in_one_line(forged):
+    with pytest.raises(Error, match="^a state .* is damaged or forged: .*$"):
+        decode(forged)

@@ -7,7 +7,7 @@ from typing import Any
 
 import torch
 
-from .._runtime.encoding import decode, encode
+from .._runtime.encoding import decode, encode, refusing_damage
 from ..torch import _safetensors
 
 
@@ -19,6 +19,7 @@ def pack(value: Any) -> bytes:
     return b"".join(parts)  # type: ignore[arg-type]  # arrays are buffers
 
 
+@refusing_damage()
 def unpack(data: bytes) -> Any:
     reader = _safetensors.Reader(memoryview(data))
     return decode(json.loads(reader.metadata["structure"]), reader.tensor)

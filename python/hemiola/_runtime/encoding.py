@@ -8,9 +8,11 @@ Numbers, strings and lists are plain JSON. Any other value is an object whose ke
 
 import base64
 import json
+import re
 import sys
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 import numpy as np
@@ -103,62 +105,119 @@ def bytes_of(tensor: Any) -> np.ndarray:
     return flat.as_strided([flat.numel()], [1]).view(_torch().uint8).numpy()
 
 
+def damaged(reason: str) -> Error:
+    return Error(f"a state from a checkpoint or from another node is damaged or forged: {reason}")
+
+
+@contextmanager
+def refusing_damage(*others: type[Exception]) -> Iterator[None]:
+    """Turns what malformed input raises into Error. A RuntimeError may be the device's failure."""
+    caught: tuple[type[Exception], ...] = (ValueError, TypeError, LookupError, AttributeError,
+                                           OverflowError, RecursionError, *others)
+    try:
+        yield
+    except Error:
+        raise
+    except caught as error:
+        raise damaged(f"{error!r:.200}") from error
+
+
 def decode(value: Any, read: Callable[[str], Any] | None = None) -> Any:
     """The inverse of encode(). `read` returns a stored tensor by its name, on the CPU.
 
     A tensor returns to the current device of its type. It stays on the CPU if this process uses no
-    such device.
+    such device. `value` is not trusted: the result is plain data, or Error is raised.
     """
+    with refusing_damage():
+        return _decode(value, read)
+
+
+def _decode(value: Any, read: Callable[[str], Any] | None) -> Any:
     if isinstance(value, list):
-        return [decode(item, read) for item in value]
+        return [_decode(item, read) for item in value]
     if not isinstance(value, dict):
         return value
     [(kind, content)] = value.items()
     if kind == "stored" and read:
         return read(content)
-    return _DECODERS[kind](decode(content, read))
+    decoder, content = _DECODERS[kind], _decode(content, read)
+    # A tensor in place of a list could have billions of empty rows.
+    if not isinstance(content, _CONTENT_TYPES.get(kind, list)):
+        raise damaged(f"a {kind} is made from a {type(content).__name__}")
+    return decoder(content)
+
+
+def _dict(pairs: Any) -> dict[Any, Any]:
+    if not (isinstance(pairs, list) and all(isinstance(pair, list) for pair in pairs)):
+        raise damaged("a dict is not a list of pairs")
+    return dict(pairs)
 
 
 def _dtype(name: Any) -> Any:
     torch = _torch()
-    dtype = vars(torch).get(str(name))  # getattr() would import some modules
+    dtype = vars(torch).get(name)  # getattr() would import some modules
     if not isinstance(dtype, torch.dtype):
-        raise Error(f"the saved state is damaged or forged: {name!r:.80} is not a dtype of PyTorch")
+        raise damaged(f"{name!r:.80} is not a dtype of PyTorch")
     return dtype
 
 
+def _device(name: str) -> Any:
+    with refusing_damage(RuntimeError):
+        return _torch().device(name)
+
+
 def _array(dtype: str, shape: list[int], data: bytes) -> np.ndarray:
-    return np.frombuffer(data, dtype).reshape(shape).copy()
+    if not re.fullmatch(f"[<>|][{_ARRAY_KINDS}][0-9]+", dtype):
+        raise damaged(f"{dtype!r:.80} is not a dtype of numbers or strings")
+    if not (isinstance(shape, list) and all(isinstance(size, int) for size in shape)):
+        raise damaged("the shape of an array is not a list of integers")
+    array = np.frombuffer(data, dtype).reshape(shape).copy()
+    if array.dtype.kind == "U" and (np.frombuffer(data, f"{dtype[0]}u4") > sys.maxunicode).any():
+        raise damaged("an array of strings is not Unicode")
+    return array
 
 
-def _tensor(dtype: Any, shape: list[int], data: bytes) -> Any:
+def tensor_from(dtype: Any, shape: list[int], data: bytes | memoryview) -> Any:
+    """The inverse of bytes_of(). It allocates no more memory than `data` has."""
+    if str(dtype).startswith("torch.q"):  # their bytes cannot be accessed
+        raise damaged("a tensor is quantized")
+    with refusing_damage(RuntimeError):
+        size = _torch().empty(shape, dtype=dtype, device="meta").nbytes
+    if size != len(data):
+        raise damaged(f"a tensor has {len(data)} bytes, but its shape needs {size}")
     tensor = _torch().empty(shape, dtype=dtype, device="cpu")
     bytes_of(tensor)[:] = np.frombuffer(data, np.uint8)
     return tensor
 
 
 def _sparse(indices: Any, values: Any, shape: list[int], is_coalesced: bool) -> Any:
-    return _torch().sparse_coo_tensor(indices, values, shape, is_coalesced=is_coalesced,
-                                      check_invariants=True)
+    if indices.is_sparse or values.is_sparse:
+        raise damaged("the parts of a sparse tensor are not dense")
+    with refusing_damage(RuntimeError):
+        return _torch().sparse_coo_tensor(indices, values, shape, is_coalesced=is_coalesced,
+                                          check_invariants=True)
 
 
-def _on_device(device_type: str, tensor: Any) -> Any:
+def _on_device(name: str, tensor: Any) -> Any:
+    device_type = _device(name).type
     backend = getattr(_torch(), device_type, None)
     # Some backends, such as MPS, do not say whether they are initialized.
     is_in_use = getattr(backend, "is_initialized", None) or getattr(backend, "is_available", None)
     return tensor.to(device_type) if is_in_use and is_in_use() else tensor
 
 
+_CONTENT_TYPES: dict[str, type] = {"bytes": str, "dtype": str, "device": str, "scalar": np.ndarray,
+                                   "as_array": object}
 _DECODERS: dict[str, Callable[[Any], Any]] = {
-    "bytes": base64.b64decode, "tuple": tuple, "set": set, "frozenset": frozenset, "dict": dict,
-    "counter": lambda pairs: Counter(dict(pairs)),
-    "defaultdict": lambda fields: defaultdict(_FACTORIES[fields[0]], fields[1]),
+    "bytes": base64.b64decode, "tuple": tuple, "set": set, "frozenset": frozenset, "dict": _dict,
+    "counter": lambda pairs: Counter(_dict(pairs)),
+    "defaultdict": lambda fields: defaultdict(_FACTORIES[fields[0]], _dict(fields[1])),
     "array": lambda fields: _array(*fields),
     "scalar": lambda array: array[()],
     "as_array": lambda tensor: tensor.numpy(),
-    "tensor": lambda fields: _tensor(*fields),
+    "tensor": lambda fields: tensor_from(*fields),
     "sparse": lambda fields: _sparse(*fields),
     "on_device": lambda fields: _on_device(*fields),
     "dtype": _dtype,
-    "device": lambda name: _torch().device(name),
+    "device": _device,
 }

@@ -32,7 +32,8 @@ def encode(state: Any, name: str) -> bytes:
 
 
 def decode(data: bytes) -> Any:
-    return encoding.decode(json.loads(data))
+    with encoding.refusing_damage():
+        return encoding.decode(json.loads(data))
 
 
 def _leaves(state: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:

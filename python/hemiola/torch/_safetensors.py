@@ -11,7 +11,7 @@ import numpy as np
 import torch
 
 from .._core import Error
-from .._runtime.encoding import bytes_of
+from .._runtime.encoding import bytes_of, refusing_damage, tensor_from
 
 _DTYPES = {code: getattr(torch, name) for code, name in {
     "F64": "float64", "F32": "float32", "F16": "float16", "BF16": "bfloat16", "C64": "complex64",
@@ -65,6 +65,7 @@ def model_file_parts(model: torch.nn.Module) -> list[bytes | np.ndarray]:
 class Reader:
     """Copies tensors out of a file in memory, one at a time."""
 
+    @refusing_damage(struct.error)
     def __init__(self, file: memoryview) -> None:
         (length,) = struct.unpack_from("<Q", file)
         self._file = file
@@ -75,9 +76,8 @@ class Reader:
     def __contains__(self, name: str) -> bool:
         return name in self._header
 
+    @refusing_damage()
     def tensor(self, name: str) -> torch.Tensor:
         entry = self._header[name]
-        tensor = torch.empty(entry["shape"], dtype=_DTYPES[entry["dtype"]], device="cpu")
         begin, end = (self._data_start + offset for offset in entry["data_offsets"])
-        bytes_of(tensor)[:] = np.frombuffer(self._file[begin:end], np.uint8)
-        return tensor
+        return tensor_from(_DTYPES[entry["dtype"]], entry["shape"], self._file[begin:end])
