@@ -11,11 +11,12 @@ process starts with an empty tally, so nothing counts twice, but a failed node's
 import importlib.metadata
 import warnings
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
 from .._core import Error
+from .._runtime.encoding import damaged
 
 # The releases of requirements/oldest.in and of requirements/all.in.
 TESTED_RELEASES = {"accelerate": ((1, 4), (1, 16)), "lightning": ((2, 6), (2, 6)),
@@ -62,6 +63,13 @@ def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
         for name in attributes:
             del instance_dict[name]
         instance_dict.update(previous)
+
+
+def only_known(saved: dict[str, Any], names: Collection[str]) -> dict[str, Any]:
+    """Returns saved attributes. One that is not in `names` could be a path, so it is refused."""
+    for name in saved.keys() - set(names):
+        raise damaged(f"it sets the unknown attribute {name!r:.80}")
+    return saved
 
 
 def _by_name(objects: Sequence[Any]) -> dict[str, Any]:

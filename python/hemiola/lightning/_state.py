@@ -7,12 +7,13 @@ import lightning.pytorch as pl
 import torch
 from lightning.pytorch.callbacks import Checkpoint, EarlyStopping, WeightAveraging
 
-from .._frameworks import pair_with_saved, require_same_epoch_length, save_each
+from .._frameworks import only_known, pair_with_saved, require_same_epoch_length, save_each
 from ._logged_values import describe, replay
 
 # ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
 _CHECKPOINT_FIELDS = ("current_score", "_last_global_step_saved", "_last_checkpoint_saved",
                       "_defer_save_until_validation")
+_CONNECTOR_FIELDS = ("_callback_metrics", "_first_loop_iter")
 _RESULT_FIELDS = ("value", "cumulated_batch_size", "_forward_cache", "has_reset")
 
 
@@ -68,7 +69,7 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
     return {"loops": trainer.fit_loop.state_dict(),
             "epoch_length": _epoch_length(trainer),
             "should_stop": trainer.should_stop,
-            "connector": _fields(connector, ("_callback_metrics", "_first_loop_iter")),
+            "connector": _fields(connector, _CONNECTOR_FIELDS),
             "results": results,
             "callbacks": save_each(
                 _callbacks(trainer, deciding=True),
@@ -82,16 +83,17 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
         # load_state_dict() would also adjust the loop's counters, as for a resume.
         loop._load_from_state_dict(saved["loops"], prefix)
     trainer.should_stop = saved["should_stop"]
-    vars(trainer._logger_connector).update(saved["connector"])
+    vars(trainer._logger_connector).update(only_known(saved["connector"], _CONNECTOR_FIELDS))
     for description, fields in saved["results"]:
         zero = torch.zeros((), device=trainer.strategy.root_device)
         replay(trainer, epoch_loop._results, (description, zero, 1))
-        vars(epoch_loop._results["{fx}.{name}".format(**description)]).update(fields)
+        result = epoch_loop._results["{fx}.{name}".format(**description)]
+        vars(result).update(only_known(fields, _RESULT_FIELDS))
     for callback, (state, fields) in pair_with_saved(_callbacks(trainer, deciding=True),
                                                      saved["callbacks"]):
         if state:
             callback.load_state_dict(state)
-        vars(callback).update(fields)
+        vars(callback).update(only_known(fields, _CHECKPOINT_FIELDS))
 
 
 def _state_of(callback: pl.Callback) -> dict[str, Any]:

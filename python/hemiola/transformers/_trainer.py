@@ -22,6 +22,7 @@ from transformers.trainer_utils import has_length
 from .. import torch as hemiola_torch
 from .._core import Error
 from .._frameworks import (
+    only_known,
     pair_with_saved,
     patch_attributes,
     reject_unsupported,
@@ -290,11 +291,13 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _restore_progress(self, progress: list[Any]) -> None:
         state_fields, trainer_fields, metrics, callbacks = progress
         require_same_epoch_length(trainer_fields["_epoch_length"], self._epoch_length)
-        self.state.__dict__.update(state_fields)
-        self.__dict__.update(trainer_fields)
+        self.state.__dict__.update(only_known(state_fields, _STATE_FIELDS))
+        self.__dict__.update(only_known(trainer_fields, _TRAINER_FIELDS))
         self._subclass_metrics.load_state_dict(metrics)
         for callback, attributes in pair_with_saved(self._stateful_callbacks(), callbacks):
             vars(callback).update(attributes)
+            # This comes second, because a callback may export an attribute only once it is set.
+            only_known(attributes, callback.state().get("attributes", {}))
 
     def _history(self) -> list[Any]:
         return [self.state.log_history, time.time() - self._start_time]

@@ -1,0 +1,75 @@
+"""A forged checkpoint chooses no attribute and no path in the process that resumes it."""
+
+import shutil
+import sys
+from functools import partial
+from pathlib import Path
+
+import lightning_program
+import pytest
+import transformers_program
+from lightning.pytorch.callbacks import LambdaCallback
+
+import hemiola.lightning
+from hemiola._runtime import state
+
+
+def forging(module, encoder, change):
+    """Returns a forger, who lets `change` edit every value that `module.encoder` gets."""
+    def edited(value):
+        if type(value) is dict:
+            return change({key: edited(item) for key, item in value.items()})
+        return type(value)(map(edited, value)) if type(value) in (list, tuple) else value
+
+    encode = getattr(module, encoder)
+    return module, encoder, lambda value, *rest: encode(edited(value), *rest)
+
+
+def in_state(marker, **fields):
+    """Forges each dict of Run.state() that has the key `marker`."""
+    return forging(state, "encode", lambda saved: saved | fields if marker in saved else saved)
+
+
+def resume_forged(program, forger):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(*forger)
+        program(resume=False)
+    return program(resume=True)
+
+
+def fit(resume, is_unfinished=True):
+    def after_step(trainer, *_):
+        if trainer.global_step == 3:
+            strategy.run.checkpoint()
+
+    strategy = hemiola.lightning.Strategy(folder="run", resume=resume)
+    trainer = lightning_program.make(strategy, max_steps=8,
+                                     callbacks=[LambdaCallback(on_train_batch_end=after_step)])
+    try:
+        trainer.fit(lightning_program.Classifier())
+    finally:
+        strategy.run.__exit__(*sys.exc_info())
+    if is_unfinished:
+        shutil.rmtree(max(Path("run/checkpoints").glob("ckpt-*")))
+    return trainer
+
+
+def train(resume):
+    kind = partial(transformers_program.Trainer, join_options={"folder": "run", "resume": resume})
+    trainer = transformers_program.make(kind, max_steps=4, eval_on_start=False,
+                                        report_to=["tensorboard"])
+    try:
+        trainer.train()
+    finally:
+        trainer.run.__exit__(*sys.exc_info())
+    return trainer
+
+
+@pytest.mark.parametrize("program, marker, name", [
+    (fit, "_last_global_step_saved", "dirpath"), (fit, "_first_loop_iter", "planted"),
+    (fit, "has_reset", "planted"), (train, "best_metric", "trial_name"),
+    (train, "_planned_steps", "hub_model_id"),
+    (train, "early_stopping_patience_counter", "planted")])
+def test_a_state_sets_only_the_attributes_that_are_saved(program, marker, name):
+    with pytest.raises(hemiola.Error, match=name):
+        resume_forged(program, in_state(marker, **{name: "elsewhere"}))
