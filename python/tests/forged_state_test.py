@@ -11,6 +11,7 @@ import transformers_program
 from lightning.pytorch.callbacks import LambdaCallback
 
 import hemiola.lightning
+from hemiola._frameworks import collectives
 from hemiola._runtime import state
 
 
@@ -73,3 +74,29 @@ def train(resume):
 def test_a_state_sets_only_the_attributes_that_are_saved(program, marker, name):
     with pytest.raises(hemiola.Error, match=name):
         resume_forged(program, in_state(marker, **{name: "elsewhere"}))
+
+
+@pytest.mark.parametrize("program, key, path", [
+    (fit, "ModelCheckpoint", "elsewhere"), (fit, "CSVLogger", "../../elsewhere"),
+    (train, "tensorboard", "elsewhere")])
+def test_the_leader_of_a_checkpoint_does_not_choose_a_folder(program, key, path):
+    def in_clean_folder(resume):
+        shutil.rmtree("elsewhere", ignore_errors=True)
+        program(resume)
+
+    resume_forged(in_clean_folder, forging(
+        collectives, "pack", lambda sent: sent | {key: path} if key in sent else sent))
+    assert not Path("elsewhere").exists()
+
+
+@pytest.mark.parametrize("saved, own, is_adopted", [
+    ("curves/12:59", "curves/13:00", True), ("runs/Jan01_host", None, True),
+    ("elsewhere", "curves", False), ("runs/../elsewhere", None, False)])
+def test_track_continues_only_in_a_folder_like_that_of_the_script(saved, own, is_adopted):
+    for epochs, folder in enumerate([saved, own], 1):
+        shutil.rmtree(saved, ignore_errors=True)
+        with hemiola.join(folder="run", resume="auto") as run:
+            run.track("tensorboard", log_dir=folder)
+            for _ in run.epochs(epochs):
+                run.log(score=1)
+    assert Path(saved).exists() == is_adopted

@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, NamedTuple
 
 from .._base.optional import import_optional
+from .._base.paths import ANY_NAME, may_adopt
 from .._core import Error
 
 
@@ -70,7 +71,9 @@ def _open_mlflow(mlflow: Any, run_id: str | None, options: dict[str, Any]) -> _O
 
 
 def _open_tensorboard(tensorboard: Any, folder: str | None, options: dict[str, Any]) -> _OpenRun:
-    writer = tensorboard.SummaryWriter(**options | ({"log_dir": folder} if folder else {}))
+    if folder and may_adopt(folder, os.fspath(options.get("log_dir") or f"runs/{ANY_NAME}")):
+        options = options | {"log_dir": folder}
+    writer = tensorboard.SummaryWriter(**options)
 
     def write(metrics: dict[str, float], step: int) -> None:
         for name, value in metrics.items():

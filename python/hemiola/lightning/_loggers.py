@@ -16,6 +16,7 @@ from lightning.pytorch.loggers.csv_logs import ExperimentWriter
 from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.utilities import rank_zero_only
 
+from .._base.paths import ANY_NAME, may_adopt
 from .._base.publish import deliver
 from .._frameworks import pair_with_saved, save_each
 from .._frameworks.collectives import Collectives
@@ -66,20 +67,34 @@ def _portable(path: str) -> str:
     return path.removeprefix(os.getcwd() + "/") if path != os.getcwd() else "."
 
 
+def _absolute(path: str) -> str:
+    return path if "://" in path else os.path.abspath(path)
+
+
+def _with_any_version(trainer: pl.Trainer, folder: str) -> str:
+    """The default folder of a ModelCheckpoint is named after the version of the first logger."""
+    version = trainer.logger.version if trainer.logger else None
+    name = version if isinstance(version, str) else f"version_{version}"
+    return folder.replace(f"/{name}/checkpoints", f"/{ANY_NAME}/checkpoints")
+
+
 def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
     """After join(), makes all nodes use the leader's folders and runs, and only one write."""
     # Each process has chosen its own folder version_N at its start.
     loggers = [logger for logger in trainer.loggers if isinstance(logger, tuple(_VERSION_FIELDS))]
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
+    own_folders = [_absolute(str(saver.dirpath)) for saver in savers]
+    allowed = [(folder, _with_any_version(trainer, folder)) for folder in own_folders]
     versions, folders = collectives.from_leader(lambda: (
         save_each(loggers, _version_of),
         save_each(savers, lambda saver: _portable(str(saver.dirpath)))))
     for logger, version in pair_with_saved(loggers, versions):
         for kind, field in _VERSION_FIELDS.items():
-            if isinstance(logger, kind):
+            if isinstance(logger, kind) and may_adopt(str(version), str(getattr(logger, field)),
+                                                      ANY_NAME):
                 setattr(logger, field, version)
-    for saver, folder in pair_with_saved(savers, folders):
-        saver.dirpath = folder if "://" in folder else os.path.abspath(folder)
+    for (saver, folder), own in zip(pair_with_saved(savers, folders), allowed):
+        saver.dirpath = _absolute(folder) if may_adopt(_absolute(folder), *own) else own[0]
     if trainer.loggers and trainer.enable_autolog_hparams:
         collectives.once(partial(_log_hyperparams, trainer))
     log_metrics = trainer._logger_connector.log_metrics

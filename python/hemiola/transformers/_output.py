@@ -16,6 +16,7 @@ from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
+from .._base.paths import ANY_NAME, may_adopt
 from .._base.publish import deliver, staging_folder, withdraw
 from .._core import Error
 from .._frameworks import patch_attributes
@@ -105,14 +106,18 @@ class SingleWriter:
         with trackers.continuing(self._tracker_runs):
             for callback in self.callback_handler.callbacks:
                 if isinstance(callback, TensorBoardCallback):
-                    callback.logging_dir = self._tracker_runs.get("tensorboard",
-                                                                  callback.logging_dir)
+                    self._continue_tensorboard(callback, self._tracker_runs.get("tensorboard"))
                 if _is_integration(callback) or (isinstance(callback, ProgressCallback)
                                                  and self.is_in_train):
                     callback._initialized = False
                     callback.on_train_begin(self.args, self.state, self.control, model=self.model,
                                             processing_class=self.processing_class)
         self._keep_tracker_runs()
+
+    def _continue_tensorboard(self, callback: TensorBoardCallback, folder: str | None) -> None:
+        default = os.path.join(self.args.output_dir, "runs", ANY_NAME)
+        if folder and may_adopt(folder, callback.logging_dir or default, default):
+            callback.logging_dir = folder
 
     def _keep_tracker_runs(self) -> dict[str, str]:
         """Returns the ids of the writer's runs, and keeps them open until the script ends."""
