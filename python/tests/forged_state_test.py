@@ -100,3 +100,38 @@ def test_track_continues_only_in_a_folder_like_that_of_the_script(saved, own, is
             for _ in run.epochs(epochs):
                 run.log(score=1)
     assert Path(saved).exists() == is_adopted
+
+
+CHECKPOINTS = "output/lightning_logs/version_0/checkpoints"
+
+
+@pytest.mark.parametrize("path", [f"{CHECKPOINTS}/../precious.ckpt", f"{CHECKPOINTS}/notes.txt",
+                                  f"{CHECKPOINTS}/earlier/best.ckpt", "local://precious.ckpt"])
+def test_a_state_does_not_make_lightning_delete_another_file(path):
+    precious = Path(path.removeprefix("local://"))
+
+    def beside_precious(resume):
+        if resume:
+            precious.parent.mkdir(exist_ok=True)
+            precious.touch()
+        fit(resume)
+        assert precious.exists() or not resume
+
+    with pytest.raises(hemiola.Error, match="forged"):
+        resume_forged(beside_precious, in_state("last_model_path", last_model_path=path))
+
+
+def test_a_state_does_not_choose_the_file_that_lightning_unpickles_as_the_best():
+    forger = in_state("best_model_path", best_model_path="run/pickle.ckpt")
+    trainer = resume_forged(partial(fit, is_unfinished=False), forger)
+    assert "pickle" not in trainer.checkpoint_callback.best_model_path
+
+
+def test_a_project_that_has_moved_keeps_its_best_checkpoints(monkeypatch, tmp_path):
+    (tmp_path / "old").mkdir()
+    monkeypatch.chdir("old")
+    fit(resume=False, is_unfinished=False)
+    (tmp_path / "old").rename(tmp_path / "new")
+    saver = fit(resume=True).checkpoint_callback
+    kept = {*saver.best_k_models, saver.last_model_path}
+    assert kept == set(map(str, Path(CHECKPOINTS).absolute().iterdir()))

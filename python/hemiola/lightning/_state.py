@@ -1,13 +1,15 @@
 """The state of Lightning's Trainer that a new process needs, beside the model and the optimizer."""
 
 import math
+import os
 from typing import Any
 
 import lightning.pytorch as pl
 import torch
-from lightning.pytorch.callbacks import Checkpoint, EarlyStopping, WeightAveraging
+from lightning.pytorch.callbacks import Checkpoint, EarlyStopping, ModelCheckpoint, WeightAveraging
 
 from .._frameworks import only_known, pair_with_saved, require_same_epoch_length, save_each
+from .._runtime.encoding import damaged
 from ._logged_values import describe, replay
 
 # ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
@@ -76,6 +78,36 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
                 lambda callback: (callback.state_dict(), _fields(callback, _CHECKPOINT_FIELDS)))}
 
 
+def _in_own_folder(saver: ModelCheckpoint, path: str, saved_folder: str) -> str | None:
+    """The checkpoint with that name in this process's folder, or None if `path` is no such file."""
+    if path in ("", saver.last_model_path, *saver.best_k_models):  # perhaps from `ckpt_path`
+        return path
+    name = os.path.relpath(path, saved_folder)
+    if (".." in name.split("/") or "::" in name or not name.endswith(saver.FILE_EXTENSION)
+            or name.count("/") > f"{saver.filename}{saver.CHECKPOINT_NAME_LAST}".count("/")):
+        return None
+    return os.path.join(saver.dirpath, name)
+
+
+def _confine_paths(saver: ModelCheckpoint, state: dict[str, Any], fields: dict[str, Any]) -> None:
+    """Lightning later deletes, links and unpickles the files that this state names."""
+    saved_folder, state["dirpath"] = state["dirpath"], saver.dirpath
+
+    def confined(path: str) -> str:
+        if (own := _in_own_folder(saver, path, saved_folder)) is None:
+            raise damaged(f"{path!r:.200} is not a checkpoint in the `dirpath` of ModelCheckpoint")
+        return own
+
+    for entries, key in ((state, "kth_best_model_path"), (state, "last_model_path"),
+                         (fields, "_last_checkpoint_saved")):
+        entries[key] = confined(entries[key])
+    state["best_k_models"] = {confined(path): score
+                              for path, score in state["best_k_models"].items()}
+    # Lightning takes this one path also from a `ckpt_path` that has another folder.
+    state["best_model_path"] = (_in_own_folder(saver, state["best_model_path"], saved_folder)
+                                or saver.best_model_path)
+
+
 def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
     require_same_epoch_length(saved["epoch_length"], _epoch_length(trainer))
     epoch_loop = trainer.fit_loop.epoch_loop
@@ -91,6 +123,8 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
         vars(result).update(only_known(fields, _RESULT_FIELDS))
     for callback, (state, fields) in pair_with_saved(_callbacks(trainer, deciding=True),
                                                      saved["callbacks"]):
+        if isinstance(callback, ModelCheckpoint):
+            _confine_paths(callback, state, fields)
         if state:
             callback.load_state_dict(state)
         vars(callback).update(only_known(fields, _CHECKPOINT_FIELDS))
