@@ -135,3 +135,14 @@ def test_a_project_that_has_moved_keeps_its_best_checkpoints(monkeypatch, tmp_pa
     saver = fit(resume=True).checkpoint_callback
     kept = {*saver.best_k_models, saver.last_model_path}
     assert kept == set(map(str, Path(CHECKPOINTS).absolute().iterdir()))
+
+
+def test_trainer_loads_its_best_model_only_from_output_dir():
+    forger = in_state("best_metric", best_model_checkpoint="private/checkpoint-4")
+    assert resume_forged(train, forger).state.best_model_checkpoint == "output/checkpoint-4"
+
+
+@pytest.mark.parametrize("field", ["best_model_checkpoint", "best_global_step"])
+def test_a_best_checkpoint_that_is_not_named_by_a_step_is_refused(field):
+    with pytest.raises(hemiola.Error, match="forged"):
+        resume_forged(train, in_state(field, **{field: "4/../.."}))

@@ -5,6 +5,7 @@ recent action of Run.once(), and everything that must not be lost is written wit
 """
 
 import os
+import re
 import shutil
 from collections.abc import Callable
 from functools import partial
@@ -22,6 +23,7 @@ from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
 from .._runtime import trackers
+from .._runtime.encoding import damaged
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
 
@@ -159,6 +161,18 @@ class SingleWriter:
         if self.args.load_best_model_at_end and name not in os.listdir(output_dir):
             raise Error(f"this node does not see {name} in {output_dir}, but all nodes must share "
                         "output_dir for load_best_model_at_end; use a shared file system")
+
+    def _confine_best_checkpoint(self, saved: dict[str, Any]) -> None:
+        """Trainer loads the model in the folder that these saved fields of its state name."""
+        if not isinstance(saved["best_global_step"], int | None):
+            raise damaged("the step of its best checkpoint is not a number")
+        best = saved["best_model_checkpoint"]
+        if best in (None, self.state.best_model_checkpoint):  # perhaps from resume_from_checkpoint
+            return
+        if not re.fullmatch(f"{PREFIX_CHECKPOINT_DIR}-[0-9]+", name := os.path.basename(best)):
+            raise damaged(f"{best!r:.200} is not a checkpoint of Trainer")
+        if not may_adopt(best, own := os.path.join(self.args.output_dir, name)):
+            saved["best_model_checkpoint"] = own
 
     def _remove_all_but_best_checkpoint(self) -> None:
         """Does once what Trainer would do on all nodes at the end, for save_total_limit=1."""

@@ -291,6 +291,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _restore_progress(self, progress: list[Any]) -> None:
         state_fields, trainer_fields, metrics, callbacks = progress
         require_same_epoch_length(trainer_fields["_epoch_length"], self._epoch_length)
+        self._confine_best_checkpoint(state_fields)
         self.state.__dict__.update(only_known(state_fields, _STATE_FIELDS))
         self.__dict__.update(only_known(trainer_fields, _TRAINER_FIELDS))
         self._subclass_metrics.load_state_dict(metrics)
