@@ -10,6 +10,8 @@ import hemiola as hm
 import pytest
 from conftest import clicks
 from hemiola import Recommender
+from hemiola._saved import checkpoint_store
+from hemiola._saved.files import write_manifest
 
 CLICKS = clicks(2000)
 
@@ -116,3 +118,10 @@ def test_a_manifest_cannot_name_a_file_outside_its_folder(saved, name):
 def test_a_pickled_state_cannot_write_outside_its_folder(name):
     with pytest.raises(hm.Error, match="only files in its own folder"):
         Recommender().__setstate__(({}, {name.format(here=Path.cwd()): b"text"}))
+
+
+@pytest.mark.parametrize("name", ["../outside", "/outside", ".."])
+def test_a_checkpoint_at_a_url_cannot_name_a_file_outside_its_folder(name):
+    write_manifest(".", {"tables": [], "run": {"file": name, "bytes": 0, "crc32": 0}})
+    with pytest.raises(checkpoint_store.DamagedCheckpoint, match="not a plain file name"):
+        checkpoint_store.files_of(Path("manifest.json").read_bytes())

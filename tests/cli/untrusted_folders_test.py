@@ -2,7 +2,9 @@
 
 import json
 import os
+import resource
 import shutil
+from functools import partial
 
 import pytest
 
@@ -119,6 +121,25 @@ def test_a_forged_run_id_in_the_lock_file_cannot_delete_a_users_folder(hemiola, 
     assert (backup / "ckpt-000001/manifest.json").exists()
 
 
+def test_only_checkpoints_are_deleted_behind_the_link_to_checkpoint_dir(hemiola):
+    hemiola.write("ratings.csv", RATINGS)
+    succeed(hemiola, *TRAIN, "train.epochs=1", "checkpoint.dir=shared")
+    folder = (hemiola.folder / "theirs/checkpoints").resolve()
+    shutil.copytree(folder / "ckpt-000001", folder / "ckpt-best")
+    kept = contents(folder / "ckpt-best")
+    succeed(hemiola, *RESUME, "checkpoint.dir=shared", "checkpoint.keep=1")
+    succeed(hemiola, *DELETE)
+    assert contents(hemiola.folder / "shared") == kept
+
+
+@pytest.mark.parametrize("kind", ["link", "pipe"])
+def test_a_record_must_be_a_regular_file(hemiola, theirs, mine, kind):
+    replace(theirs / "record.json",
+            os.mkfifo if kind == "pipe" else lambda path: path.symlink_to(mine / "record.json"))
+    for command in (["report"], ["compare", "mine"], ["sim"]):
+        assert "record" in hemiola.refused(*command, "theirs", timeout=HANG_TIMEOUT)
+
+
 def test_links_of_the_user_still_work(hemiola, theirs):
     (hemiola.folder / "current").symlink_to(theirs)
     (theirs / "data.csv").symlink_to(hemiola.folder / "ratings.csv")
@@ -149,6 +170,7 @@ def test_no_command_blocks_on_a_named_pipe(hemiola, theirs, name):
     for run in (theirs, hemiola.folder / "runs/theirs/1"):
         replace(run / name, os.mkfifo)
     for command in (["runs"], ["inspect", "./theirs"], PREDICT, EXPORT, RESUME,
+                    ["join", "job.toml", "--out", "theirs"],
                     ["leave", "job.toml", "--out", "theirs"], ["runs", "--delete", "./theirs"]):
         assert hemiola.run(*command, timeout=HANG_TIMEOUT).returncode in (0, 1), command
 
@@ -158,6 +180,23 @@ def test_a_table_name_is_not_used_as_a_path(hemiola, theirs, mine):
                      lambda m: m["tables"][0].update(name="../../mine/export/factors"))
     hemiola.refused(*EXPORT)
     assert hemiola.run(*DELETE).returncode == 0
+
+
+def test_a_model_has_no_format_that_can_contain_code(hemiola, theirs):
+    assert {path.suffix for path in contents(theirs / "model")} == {".json", ".txt", ".safetensors"}
+
+
+def test_a_forged_shape_is_refused_before_memory_is_allocated(hemiola, theirs):
+    def enlarge(manifest):
+        table = manifest["tables"][0]
+        table.update(rows=2 ** 31 - 1, kinds=[])
+        table["shards"][0].update(rows=table["rows"])
+        del table["names"]
+
+    rewrite_manifest(theirs / "model", enlarge)
+    limit = partial(resource.setrlimit, resource.RLIMIT_AS, (2 ** 32, 2 ** 32))
+    export = hemiola.start(*EXPORT, preexec_fn=limit)
+    assert "does not match the manifest" in export.communicate(timeout=HANG_TIMEOUT)[1]
 
 
 def test_a_shard_cannot_be_listed_twice(hemiola, theirs):
@@ -240,6 +279,15 @@ def test_a_graph_model_stores_its_triples_and_reads_no_file_outside_its_run(hemi
     assert not new_tails()
     replace(hemiola.folder / "graph/triples.tsv", lambda path: path.write_text(TRIPLES))
     assert new_tails() == unknown
+
+
+def test_the_header_of_a_data_file_names_no_setting_and_no_file(hemiola):
+    os.mkfifo(hemiola.folder / "pipe")
+    hemiola.write("table.csv", "checkpoint.dir=elsewhere,data.test=pipe,pipe,label\n" + "".join(
+        f"{n / 7:.3f},{n % 5},{'abc'[n % 3]},{('no', 'yes')[n % 2]}\n" for n in range(200)))
+    succeed(hemiola, "train", "table.csv", "--out", "theirs", "train.epochs=1")
+    succeed(hemiola, "train", "theirs/job.toml", "--out", "again")
+    assert not list(hemiola.folder.rglob("elsewhere"))
 
 
 def test_a_copied_cache_is_rebuilt_and_links_in_place_of_its_locks_are_harmless(hemiola):

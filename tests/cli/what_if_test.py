@@ -1,5 +1,6 @@
 """`hemiola sim` replays the records of real runs, and takes a job's cost from them."""
 import json
+import os
 
 import pytest
 
@@ -52,7 +53,7 @@ def test_a_built_in_model_is_simulated_with_its_real_job_and_writes_no_files(hem
     files = set(hemiola.folder.rglob("*"))
 
     done = hemiola.run("sim", "shop", "--nodes", "4", "--bandwidth", "1Gbit", "--json")
-    assert done.returncode == 0
+    assert done.returncode == 0 and str(data.resolve()) in done.stderr.splitlines()[0]
     answer = json.loads(done.stdout)
     assert (answer["method"], answer["data"]) == ("job", [str(data.resolve())])
     assert {row["scheme"] for row in answer["ranking"]} == {"rotate", "merge", "essp(3)", "async"}
@@ -63,6 +64,19 @@ def test_a_built_in_model_is_simulated_with_its_real_job_and_writes_no_files(hem
 
     data.unlink()
     assert "ratings.txt" in hemiola.refused("sim", "shop", "--nodes", "4")
+    os.mkfifo(data)
+    assert "ratings.txt" in hemiola.refused("sim", "shop", "--nodes", "4")
+
+
+def test_a_pipe_that_a_record_names_as_its_topology_is_not_read(hemiola):
+    hemiola.train("--nodes=2", "sync.scheme=gossip", "sync.topology=ring", "--quiet")
+    os.mkfifo(pipe := hemiola.folder / "edges")
+    path = hemiola.run_folder() / "record.json"
+    record = json.loads(path.read_text())
+    record["run"]["settings"]["sync.topology"] = f"file({pipe})"
+    path.write_text(json.dumps(record))
+    done = hemiola.run("sim", "job")
+    assert "regular file" in done.stdout + done.stderr
 
 
 def test_without_its_data_a_run_under_merge_is_replayed_by_the_stand_in(hemiola):
