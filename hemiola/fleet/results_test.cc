@@ -342,21 +342,31 @@ TEST_F(Uploads, Delivered_files_stay_even_if_the_program_deletes_them_before_the
     EXPECT_EQ(launcher_.read("run/files/" + name), name);
 }
 
-TEST_F(Uploads, A_rotated_checkpoint_stays_until_a_newer_one_has_arrived_however_slow_the_link) {
+TEST_F(Uploads, Rotated_checkpoints_keep_arriving_and_one_stays_however_slow_the_link) {
   const auto folder = [this](int n) { return workspace_->path() + "/out/" + std::to_string(n); };
-  Random random(1);
-  for (int n = 1; n <= 30; ++n) {
+  const auto rotate = [&](int n) {
     for (const char* name : {"/weights", "/optimizer"}) write(folder(n) + name, "x");
     workspace_->deliver(folder(n), {});
     fs::remove_all(folder(n - 1));
     workspace_->withdraw(folder(n - 1));
-    upload(n == 1 ? 100 : random.below(10));
-    EXPECT_TRUE(std::ranges::any_of(names_in(run_ + "/out"), [&](const std::string& name) {
-      return names_in(run_ + "/out/" + name).size() == 2;
-    })) << n;
+  };
+  for (int n = 1; n <= 30; ++n) {
+    rotate(n);
+    upload(3);  // a checkpoint needs four messages
+    int newest = 0;
+    for (const std::string& name : names_in(run_ + "/out")) {
+      if (names_in(run_ + "/out/" + name).size() == 2) newest = std::max(newest, std::stoi(name));
+    }
+    EXPECT_GE(newest, n - 5);
+    EXPECT_LE(names_in(run_ + "/out").size(), 3u);
   }
   upload();
   EXPECT_EQ(names_in(run_ + "/out"), std::vector<std::string>{"30"});
+
+  write(run_ + "/out/31", "in the way");
+  rotate(31);
+  upload();
+  EXPECT_EQ(names_in(run_ + "/out/30").size(), 2u);
 }
 
 TEST_F(Uploads, What_the_launcher_sees_is_not_copied) {

@@ -108,16 +108,26 @@ void Workspace::queue_file(const std::string& path, const std::string& name,
     queue_.back().kept = net::Fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
 }
 
+// A checkpoint whose upload has begun is completed, or on a slow link none would ever arrive.
 void Workspace::withdraw(const std::string& path) {
   const std::string folder = name_at_launcher(path, path_) / "";
+  std::set<std::string> names;
+  bool has_begun = false;
   for (const auto& [name, version] : sent_versions_) {
-    if ((name + "/").starts_with(folder)) withdrawn_.insert(name);
+    if (!(name + "/").starts_with(folder)) continue;
+    names.insert(name);
+    has_begun = has_begun || version != 0 || (sending_ && queue_.front().name == name);
   }
-  const auto is_withdrawn = [this](const Upload& upload) {
-    return withdrawn_.contains(upload.name);
-  };
-  if (sending_ && is_withdrawn(queue_.front())) sending_.reset();
-  std::erase_if(queue_, is_withdrawn);
+  if (has_begun) {
+    queue_removals();
+    withdrawn_ = std::move(names);
+  } else {
+    std::erase_if(queue_, [&](const Upload& upload) { return names.contains(upload.name); });
+  }
+}
+
+void Workspace::queue_removals() {
+  for (const std::string& name : std::exchange(withdrawn_, {})) queue_.push_back({"", name});
 }
 
 void Workspace::deliver(const std::string& path, net::Fd asker) {
@@ -143,19 +153,18 @@ void Workspace::open(const Upload& upload) {
       upload.name == "checkpoints" ? newest_checkpoint_in(upload.path) : upload.path;
   sending_version_ =
       file_version(upload.has_manifest ? fs::path(path) / kManifestFile : fs::path(path));
+  if (sending_version_ == 0 && upload.kept)
+    sending_version_ = file_version(fmt::format("/proc/self/fd/{}", upload.kept.get()));
   if (path.empty()) {
     sending_ = OutgoingFiles::removal(upload.name);
-  } else if (sending_version_ == 0 ? static_cast<bool>(upload.kept)
-                                   : sending_version_ != sent_versions_[upload.name]) {
+  } else if (sending_version_ != 0 && sending_version_ != sent_versions_[upload.name]) {
     sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
                                    : OutgoingFiles::file(path, upload.name, upload.kept);
   }
 }
 
 std::optional<Message> Workspace::next_message(Instant now) {
-  if (queue_.empty()) {
-    for (const std::string& name : std::exchange(withdrawn_, {})) queue_.push_back({"", name});
-  }
+  if (queue_.empty()) queue_removals();
   if (queue_.empty() && now >= next_scan_) {
     next_scan_ = now + kScanInterval;
     queue_results();
@@ -201,7 +210,11 @@ void Workspace::finish(const std::string& error) {
     asker->reset();
   }
   sending_.reset();
+  const bool lacks_file = !error.empty() && !queue_.front().has_manifest;
   queue_.pop_front();
+  if (!lacks_file) return;
+  withdrawn_.clear();  // that file may belong to their successor
+  std::erase_if(queue_, [](const Upload& upload) { return upload.path.empty(); });
 }
 
 IncomingFiles::Place Workspace::place_for(const Offer& offer) {

@@ -22,8 +22,8 @@ class Workspace {
 
   // Uploads a program's file or folder. `asker` then gets the first error, if any, and is closed.
   void deliver(const std::string& path, net::Fd asker);
-  // Deletes the launcher's copy of a checkpoint that a framework has rotated out. That waits for
-  // all uploads, so that a newer one has arrived.
+  // Deletes the launcher's copy of a checkpoint that a framework has rotated out, once a newer
+  // one has arrived.
   void withdraw(const std::string& path);
   void release_askers();
   // With `as_leader` it also uploads what the program has added to delivered folders and the run's.
@@ -54,6 +54,7 @@ class Workspace {
   };
 
   void queue_results();
+  void queue_removals();
   void queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker);
   void queue_file(const std::string& path, const std::string& name,
                   const std::shared_ptr<net::Fd>& asker);
