@@ -52,9 +52,12 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
     if (offer.removes) throw Error("a checkpoint or model cannot be removed");
     // A manifest names only files beside it.
     const Manifest manifest = parse_manifest(offer.manifest, "the manifest");
+    const bool is_checkpoint = folder == "checkpoints" && manifest.sequence > 0;
+    const auto place = is_checkpoint ? place_for_checkpoint(manifest) : IncomingFiles::Place();
+    if (is_checkpoint && place.folder.empty()) return {};
     if (offer.files != manifest.files())
       throw Error("the files for " + offer.folder + " differ from their manifest");
-    if (folder == "checkpoints" && manifest.sequence > 0) return place_for_checkpoint(manifest);
+    if (is_checkpoint) return place;
     if (folder != "model") throw Error("the files are neither a checkpoint nor a model");
   } else {
     if (offer.files.size() != 1) throw Error("several files need a manifest");

@@ -192,6 +192,9 @@ TEST_F(Uploads, A_damaged_checkpoint_or_model_displaces_nothing) {
       EXPECT_EQ(launchers_disk(), before);
     }
   }
+  write(save(3, 1) + "/names.t.txt", "");  // an outdated one is no loss
+  transfer(OutgoingFiles::folder(workspace_->path() + "/checkpoints/ckpt-000003", "checkpoints"),
+           choose_);
   save(4, 4);
   upload();
   EXPECT_EQ(checkpoints(), (Checkpoints{{2, 2}, {4, 4}}));
