@@ -50,8 +50,9 @@ class Agent {
       serve_nodes();
       gateway_.serve(now_);
       has_more = is_attached_ && send_bulk();
-      if (is_attached_) send_status();
-      if (is_attached_) warn_of_late_checkpoint();
+      if (!is_attached_) continue;
+      send_status();
+      warn_of_late_checkpoint();
     }
     children_.clear();
     const int code = dismissal_->exit_code;

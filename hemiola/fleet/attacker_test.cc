@@ -267,7 +267,10 @@ class Attacker {
   }
 
   std::string last_record_of(uint32_t end) const {
-    return seen_[end].substr(seen_[end].rfind("\x17\x03\x03"));
+    const std::string& bytes = seen_[end];
+    return bytes.substr(bytes.ends_with(kPrivate)
+                            ? bytes.size() - kPrivate.size() - kFrameHeaderBytes
+                            : bytes.rfind("\x17\x03\x03"));
   }
   std::string forged_frame(net::BodyCheck check) const {
     const Bytes body = Bytes::copy_of("forged");
@@ -322,14 +325,19 @@ TYPED_TEST(Attackers, Cannot_present_a_certificate_in_place_of_the_key) {
   this->expect_failure([](Attacker& a) { a.forward_handshake(), a.present_certificate(); });
 }
 
-TEST(AttackersControl, Without_encryption_they_read_and_forge_messages) {
+TEST(AttackersControl, Without_encryption_they_read_forge_and_replay_messages) {
+  const auto replay = [](Attacker& a) {
+    a.forward_until_both_have_a_message(), a.replay_last_record();
+  };
   for (const uint32_t target : {kAcceptor, kDialler}) {
     EXPECT_TRUE(Attacker(std::make_unique<DirectNodes>(Encryption::never), target)
                     .succeeds_with(&Attacker::forward_until_both_have_a_message));
-    auto nodes = std::make_unique<DirectNodes>(Encryption::never);
-    const bool& is_fooled = nodes->is_fooled;
-    Attacker attacker(std::move(nodes), target);
-    EXPECT_TRUE(attacker.succeeds_with(inject_after_handshake) && is_fooled);
+    for (const auto attack : {inject_after_handshake, +replay}) {
+      auto nodes = std::make_unique<DirectNodes>(Encryption::never);
+      const bool& is_fooled = nodes->is_fooled;
+      Attacker attacker(std::move(nodes), target);
+      EXPECT_TRUE(attacker.succeeds_with(attack) && is_fooled);
+    }
   }
 }
 

@@ -23,7 +23,8 @@ std::string safe_for_terminal(std::string_view text) {
   while (!text.empty()) {
     size_t size = std::min(text.find_first_of("\r\x1b", 1), text.size());
     if (text[0] == '\r') {
-      safe += text.substr(0, size = 1);
+      size = 1;
+      safe += '\r';
     } else if (text.starts_with("\x1b[")) {  // colours, for example, which would litter the text
       size = std::min(text.find_first_not_of("0123456789;?", 2), size - 1) + 1;
       if (text.starts_with("\x1b[K")) safe += text.substr(0, size);

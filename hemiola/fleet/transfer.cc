@@ -116,7 +116,10 @@ bool OutgoingFiles::on_answer(const Answer& answer) {
 }
 
 std::optional<Message> OutgoingFiles::next_message() {
-  if (phase_ == Phase::unoffered) return phase_ = Phase::offered, offer_;
+  if (phase_ == Phase::unoffered) {
+    phase_ = Phase::offered;
+    return offer_;
+  }
   while (file_ < files_.size() && offset_ >= offer_.files[file_].bytes)
     offset_ -= offer_.files[file_++].bytes;
   if (phase_ != Phase::wanted || file_ == files_.size()) return std::nullopt;
@@ -193,11 +196,12 @@ void IncomingFiles::append(std::string_view bytes) {
     if (missing_bytes_ % kSyncBytes < kChunkBytes)
       require_written(::fdatasync(file_.get()) == 0, folder_of(staging_));
   }
-  for (; missing_bytes_ == 0 && checksums_.size() < offer_.files.size(); checksums_.push_back(0)) {
+  while (missing_bytes_ == 0 && checksums_.size() < offer_.files.size()) {
     const std::string path = fmt::format("{}/{}", staging_, checksums_.size());
     file_ = net::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
     require_written(static_cast<bool>(file_), folder_of(staging_));
     missing_bytes_ = offer_.files[checksums_.size()].bytes;
+    checksums_.push_back(0);
   }
 }
 

@@ -189,9 +189,11 @@ void Workspace::on(const Answer& answer, Instant now) {
   }
   const std::string& name = queue_.front().name;
   sent_versions_[name] = sending_version_;
-  if (name == "checkpoints") behind_since_.reset();
-  // With a new checkpoint the launcher drops the report and the summary as outdated.
-  if (name == "checkpoints") sent_versions_["record.json"] = sent_versions_["summary.json"] = 0;
+  if (name == "checkpoints") {
+    behind_since_.reset();
+    // With a new checkpoint the launcher drops the report and the summary as outdated.
+    sent_versions_["record.json"] = sent_versions_["summary.json"] = 0;
+  }
   finish(answer.error);
 }
 

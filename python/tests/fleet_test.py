@@ -203,9 +203,9 @@ open(report, "a").write("<script>/* foreign */</script>")
 @pytest.mark.parametrize("code", [0, 1])
 def test_a_machine_controls_neither_the_terminal_nor_the_report(network, fleet, code):
     assert fleet.run_script(network.public("a"), HOSTILE, str(code)) == [code] * 2
-    for command in "inspect", "report":
-        assert "/* foreign */" not in (fleet.run / "report.html").read_text()
-        exit_codes(fleet.start(fleet.home, command, "run"))
+    assert "/* foreign */" not in (fleet.run / "report.html").read_text()
+    for command in ["report"] if code else ["report", "inspect"]:
+        assert exit_codes(fleet.start(fleet.home, command, "run")) == [0]
     assert "?]52" in log_of(fleet.home) and not {"\x1b", "\a"} & set(log_of(fleet.home))
 
 

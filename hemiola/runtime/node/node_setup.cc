@@ -79,7 +79,6 @@ std::string shared_settings_text(const EngineConfig& config) {
   std::string text;
   for (const auto& [key, value] : config.values) {
     const bool may_differ = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
-
                             key == "cluster.memory_mb" || key == "cluster.membership_dir" ||
                             key.starts_with("cluster.etcd_");
     if (!may_differ) text += key + " = " + value + "\n";
