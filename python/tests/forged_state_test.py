@@ -91,6 +91,7 @@ def test_the_leader_of_a_checkpoint_does_not_choose_a_folder(program, key, path)
 
 @pytest.mark.parametrize("saved, own, is_adopted", [
     ("curves/12:59", "curves/13:00", True), ("runs/Jan01_host", None, True),
+    ("user2/curves", "user1/curves", False),
     ("elsewhere", "curves", False), ("runs/../elsewhere", None, False)])
 def test_track_continues_only_in_a_folder_like_that_of_the_script(saved, own, is_adopted):
     for epochs, folder in enumerate([saved, own], 1):

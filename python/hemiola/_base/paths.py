@@ -8,16 +8,17 @@ import re
 import warnings
 
 ANY_NAME = "*"
+_TIME = "[0-9](?:[-_:T]?[0-9]){3,}"  # or a date; shorter numbers tell users or experiments apart
 
 
 def _expression(pattern: str) -> str:
     # In a URL, another number could mean another bucket or host.
-    parts = [pattern] if "://" in pattern else re.split("[0-9]+", pattern)
-    return "[0-9]+".join(map(re.escape, parts)).replace(re.escape(ANY_NAME), "[^/.~][^/]*")
+    parts = [pattern] if "://" in pattern else re.split(_TIME, pattern)
+    return _TIME.join(map(re.escape, parts)).replace(re.escape(ANY_NAME), "[^/.~][^/]*")
 
 
 def may_adopt(path: str, *own: str) -> bool:
-    """Whether `path` differs from one of `own` only in numbers and at ANY_NAME. Warns if not."""
+    """Whether `path` differs from one of `own` only in times and at ANY_NAME. Warns if not."""
     is_chain = "::" in path  # of fsspec's file systems
     if path in own or (not is_chain and any(re.fullmatch(_expression(one), path) for one in own)):
         return True
