@@ -75,7 +75,7 @@ def test_no_row_is_lost_with_a_machine_of_two_nodes(network):
     agent = fleet.add(a, "-n", "3")
     fleet.add(b, "-n", "2")
     # Each node notes the epochs that it has trained.
-    fleet.wait_until(lambda: len(set(notes("epochs-b")[-2:])) == 1)
+    fleet.wait_until(lambda: len(epochs := notes("epochs-b")) > len(set(epochs)))
     b.vanish()
     survived = fleet.finish(agent)
     assert (survived["nodes_lost"], survived["rows_lost"]) == (2, 0)
