@@ -30,7 +30,8 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
   r.number = in.get<uint32_t>();
   r.last = in.get<uint32_t>();
   r.manifest_hash = in.get<uint64_t>();
-  return in.finished();
+  // The id becomes a part of paths.
+  return in.finished() && flags.run_id.find_first_not_of("0123456789abcdef") == std::string::npos;
 }
 
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {

@@ -30,6 +30,12 @@ StartupMessage example() {
   return startup;
 }
 
+TEST(StartupMessage, The_id_of_a_run_cannot_lead_out_of_the_folder_of_checkpoints) {
+  StartupMessage startup = example();
+  startup.flags.run_id = "0/../../";
+  EXPECT_THROW(decode_startup_message(encode(startup)), Error);
+}
+
 TEST(StartupMessage, Decoding_restores_every_field) {
   const StartupMessage startup = example();
   const StartupMessage decoded = decode_startup_message(encode(startup));

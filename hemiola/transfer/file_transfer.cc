@@ -43,7 +43,6 @@ FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
 
 }  // namespace
 
-// Peers are trusted. This check only prevents a name from pointing outside the folder by mistake.
 PathResolver files_in(std::string folder) {
   return [folder = std::move(folder)](const std::string& name) {
     const std::filesystem::path path(name);

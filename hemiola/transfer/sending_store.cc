@@ -3,12 +3,14 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
 #include <vector>
 
 #include "hemiola/core/check.h"
+#include "hemiola/io/untrusted.h"
 
 namespace hemiola {
 
@@ -46,16 +48,19 @@ bool SendingStore::is_remote() const {
 }
 
 std::string SendingStore::local_path_of(const std::string& name) const {
+  const bool is_part = (name.starts_with("run/model/") || name.starts_with("checkpoints/ckpt-")) &&
+                       std::ranges::count(name, '/') == 2;
   std::unique_lock lock(mutex_);
   for (const auto& [prefix, folder] : folders_) {
-    if (!name.starts_with(prefix)) continue;
+    if (!is_part || !name.starts_with(prefix)) continue;
     const std::string path = files_in(folder)(name.substr(prefix.size()));
     lock.unlock();
+    refuse_special_file(folder_of(path));
     std::error_code ignored;
     std::filesystem::create_directories(folder_of(path), ignored);
     return path;
   }
-  throw Error("`" + name + "` is not in the run's folder");
+  throw Error("`" + name + "` is no part of the run's model or checkpoints");
 }
 
 int SendingStore::create(const std::string& path, std::unique_ptr<File>& file) const {

@@ -30,11 +30,22 @@ TEST(SendingStore, A_file_is_uploaded_to_a_remote_leader_and_otherwise_stays_loc
     return std::pair(store.is_remote(), here.has("a/" + name));
   };
   EXPECT_EQ(write(2, 22, "model/shard"), std::pair(true, false));
-  EXPECT_EQ(write(2, 22, "safe/part"), std::pair(true, false));
-  EXPECT_EQ(there.read("b/model/shard") + there.read("safe/part"), "abcabc");
+  EXPECT_EQ(write(2, 22, "safe/ckpt-000001/part"), std::pair(true, false));
+  EXPECT_EQ(there.read("b/model/shard") + there.read("safe/ckpt-000001/part"), "abcabc");
   EXPECT_EQ(write(1, 11, "own"), std::pair(false, true));
   EXPECT_EQ(write(3, 33, "same folder"), std::pair(false, true));
   EXPECT_EQ(write(3, 34, "came back elsewhere, and is gone"), std::pair(true, true));
+}
+
+TEST(SendingStore, The_leader_accepts_only_parts_of_models_and_checkpoints) {
+  const test::TempFolder folder;
+  SendingStore leader({}, NodeId{0}, 1);
+  leader.set_folders(folder.path(""), folder.path(""));
+  std::filesystem::create_symlink(folder.path(""), folder.path("ckpt-000002"));
+  for (const char* name : {"run/report.html", "run/.fleet/token", "run/job.toml",
+                           "run/model/../lock", "run/model/deep/part", "checkpoints/part",
+                           "checkpoints/other/part", "checkpoints/ckpt-000002/part"})
+    EXPECT_THROW(leader.local_path_of(name), Error) << name;
 }
 
 TEST(SendingStore, A_full_disk_of_the_leader_is_reported_as_such) {
