@@ -36,7 +36,7 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       options_(options),
       files_(flags.run_folder),
       given_token_(take_token(config.connections.secret_file)),
-      token_(given_token_.empty() ? read_secret_file(files_.token_file()) : given_token_),
+      token_(files_.choose_token(given_token_)),
       welcome_{flags.run_id,
                flags.run_folder,
                std::filesystem::current_path(),
@@ -59,7 +59,6 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       errors_(STDERR_FILENO),
       events_(events_file_.get()) {
   raise_limit_of_open_files();
-  files_.forget_token_unless(token_);
   files_.save(roster_.to_save());
   if (!options.listen.empty()) print_how_to_join();
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");

@@ -45,17 +45,31 @@ LauncherFiles::LauncherFiles(const std::string& run_folder)
   publish_file(folder_ + "/mark", mark_);
 }
 
-std::string LauncherFiles::token_file() const {
-  const std::string path = folder_ + "/token";
-  if (!is_there(path))
-    publish_file(path, fmt::format("{:02x}\n", fmt::join(net::bytes_of_text(random_secret()), "")));
+std::string LauncherFiles::choose_token(const std::string& given) const {
+  const auto hex = [](const auto& bytes) { return fmt::format("{:02x}", fmt::join(bytes, "")); };
+  const std::string path = token_file(), hash_file = folder_ + "/token-hash";
   ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
-  return path;
-}
+  const std::string stored = is_there(path) ? read_secret_file(path) : "";
+  std::string token = given.empty() ? stored : given;
+  if (token.empty()) token = hex(net::bytes_of_text(random_secret()));
 
-void LauncherFiles::forget_token_unless(const std::string& current) const {
-  const std::string path = folder_ + "/token", stored = read_regular_file(path);
-  if (stored.substr(0, stored.find_first_of("\r\n")) != current) ::unlink(path.c_str());
+  const std::string hash =
+      hex(net::hmac_sha256(net::bytes_of_text(token), net::bytes_of_text("hemiola run")));
+  if (hash != read_regular_file(hash_file)) {
+    if (!load().processes.empty()) {
+      throw Error(
+          fmt::format("nodes of this run may still be training with another token; resume with "
+                      "that one and stop the job before you change it, or end all of its `hemiola "
+                      "join` processes and delete {}/attempt",
+                      folder_));
+    }
+    publish_file(hash_file, hash);
+  }
+  if (token == stored) return token;
+  ::unlink(path.c_str());
+  if (given.empty()) publish_file(path, token + "\n");
+  ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
+  return token;
 }
 
 SavedAttempt LauncherFiles::load() const {

@@ -22,10 +22,10 @@ class LauncherFiles {
   explicit LauncherFiles(const std::string& run_folder);
 
   const std::string& mark() const { return mark_; }
-  // Makes the token if the run has none yet.
-  std::string token_file() const;
-  // A token that the user has replaced must not be valid again at a later resume.
-  void forget_token_unless(const std::string& current) const;
+  // Returns `given`, which replaces the stored token for good, or else the stored one, which it
+  // makes if necessary. Throws Error if nodes may still be running with another.
+  std::string choose_token(const std::string& given) const;
+  std::string token_file() const { return folder_ + "/token"; }
 
   SavedAttempt load() const;
   // A failure only causes a warning, because the nodes restore a membership that was lost.

@@ -95,11 +95,12 @@ std::string folder_of_user() {
 std::string take_token(const std::string& file) {
   constexpr const char* kVariable = "HEMIOLA_TOKEN";
   const char* value = std::getenv(kVariable);
-  const std::string token = !file.empty() ? read_secret_file(file)
-                            : value       ? checked_secret(value, kVariable)
-                                          : "";
+  std::string token = value ? checked_secret(value, kVariable) : "";
   ::unsetenv(kVariable);
-  return token;
+  if (file.empty()) return token;
+  if (!token.empty() && token != read_secret_file(file))
+    throw Error(fmt::format("{} and {} have different tokens; give only one", kVariable, file));
+  return read_secret_file(file);
 }
 
 }  // namespace hemiola

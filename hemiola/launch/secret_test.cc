@@ -83,6 +83,8 @@ TEST(Secret, A_user_supplied_secret_file_must_be_long_enough_and_private) {
   expect_error_containing("chmod 600", [&] { read_secret_file(file); });
   ::chmod(file.c_str(), 0600);
   EXPECT_EQ(read_secret_file(file), "0123456789abcdef0123456789abcdef");
+  ::setenv("HEMIOLA_TOKEN", std::string(32, 'a').c_str(), 1);
+  expect_error_containing("different tokens", [&] { take_token(file); });
   folder.write("secret", std::string(31, 'a') + "\n");
   expect_error_containing("`openssl rand -hex 32`", [&] { read_secret_file(file); });
   expect_error_containing("/no/such/file", [&] { read_secret_file("/no/such/file"); });
