@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/fleet/output.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/launch/user_command.h"
@@ -81,7 +82,7 @@ Hosts::~Hosts() {
 }
 
 // The child inherits the blocked signals, so that Ctrl-C does not end it.
-void Hosts::start(Host& host) {
+void Hosts::start(Host& host) const {
   auto [own, other] = net::socket_pair();
   const Bytes setup = encode_message(host.setup);
   const auto size = static_cast<uint32_t>(setup.size());
@@ -94,6 +95,8 @@ void Hosts::start(Host& host) {
   ::fcntl(other.get(), F_SETFL, 0);
   ::dup2(other.get(), STDIN_FILENO);
   ::dup2(other.get(), STDOUT_FILENO);
+  ::fcntl(errors_.second.get(), F_SETFL, 0);
+  ::dup2(errors_.second.get(), STDERR_FILENO);
   exec_words(host.command);
   print_notice(fmt::format("cannot start {}: {}", host.command[0], errno_text(errno)));
   ::_exit(kFailedStatus);
@@ -108,6 +111,7 @@ void Hosts::stop(Host& host) {
 }
 
 void Hosts::watch(std::vector<pollfd>& fds) const {
+  fds.push_back({errors_.first.get(), POLLIN, 0});
   for (const Host& host : hosts_) fds.push_back({host.connection.get(), POLLIN, 0});
 }
 
@@ -125,6 +129,9 @@ void Hosts::serve(net::Connector& connector, Instant now) {
       if (byte == '\n') host.line.clear();
     }
   }
+  char text[16 << 10];
+  if (const ssize_t got = ::recv(errors_.first.get(), text, sizeof text, 0); got > 0)
+    std::fputs(safe_for_terminal({text, static_cast<size_t>(got)}).c_str(), stderr);
 }
 
 size_t Hosts::host_at(const std::string& address) const {

@@ -57,10 +57,12 @@ class Hosts {
     Instant next_try;
   };
 
-  static void start(Host& host);
+  void start(Host& host) const;
   static void stop(Host& host);
 
   std::vector<Host> hosts_;
+  // The reader and the writer of ssh's standard error, which carries that of the hosts.
+  const std::pair<net::Fd, net::Fd> errors_ = net::socket_pair();
 };
 
 }  // namespace hemiola::fleet

@@ -355,9 +355,10 @@ def test_over_ssh_a_failure_keeps_its_error_code(hemiola):
 
 
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
-    false = shutil.which("false")
+    ssh = hemiola.write("ssh", r"printf '\033[2Jno route\n' >&2")
     stderr = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
-                         false).stderr
+                         f"sh {ssh}").stderr
+    assert "no route" in stderr and "\x1b" not in stderr, stderr
     assert "hemiola: cannot start the nodes on localhost" in stderr, stderr
     assert "is not a valid value for --hosts" in hemiola.refused(
         "train", hemiola.job, "--hosts=a,-oX=y")
