@@ -350,6 +350,7 @@ class Agent {
     std::getline(words >> std::ws, rest, '\0');
     if (verb == "link") gateway_.open_link(std::move(request.asker), node, rest, now_);
     if (verb == "deliver") workspace_->deliver(rest, std::move(request.asker));
+    if (verb == "follow") workspace_->follow(rest, std::move(request.asker));
     if (verb == "withdraw") workspace_->withdraw(rest);
     return true;
   }

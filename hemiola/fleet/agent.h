@@ -13,8 +13,8 @@
 
 namespace hemiola::fleet {
 
-// Names the socket at which a node may ask "deliver PATH" or "withdraw PATH" (workspace.h), or for
-// a link. A request ends when the node stops sending.
+// Names the socket at which a node may ask to "deliver", "follow" or "withdraw" a path
+// (workspace.h), or for a link. A request ends when the node stops sending.
 inline constexpr const char* kAgentVariable = "HEMIOLA_AGENT";
 
 struct AgentOptions {

@@ -379,10 +379,30 @@ TEST_F(Uploads, What_the_launcher_sees_is_not_copied) {
   EXPECT_EQ(workspace_.emplace(welcome_, 2).path(), run_);
   save(1, 10);
   const auto before = launchers_disk();
-  workspace_->deliver(machine_.write("weights", "1"), {});
+  workspace_->follow(machine_.write("weights", "1"), {});
   upload();
   workspace_->remove();
   EXPECT_EQ(launchers_disk(), before);
+}
+
+TEST_F(Uploads, A_delivered_file_is_copied_as_it_is_even_if_the_launcher_sees_it) {
+  workspace_->deliver(machine_.write("weights", "1"), {});
+  upload();
+  machine_.write("weights", "");
+  workspace_->on_process_end(true);
+  upload();
+  EXPECT_EQ(launcher_.read("run/files/weights"), "1");
+}
+
+TEST_F(Uploads, A_stop_releases_a_program_only_if_all_its_files_are_kept_open) {
+  for (const int files : {5, 600}) {
+    for (int n = 0; n < files; ++n) machine_.write(std::to_string(n), "");
+    auto [program, agent] = net::socket_pair();
+    workspace_->deliver(machine_.path(""), std::move(agent));
+    workspace_->release_askers();
+    char byte = 0;
+    EXPECT_EQ(::recv(program.get(), &byte, 1, 0), files == 5 ? 0 : -1);
+  }
 }
 
 }  // namespace

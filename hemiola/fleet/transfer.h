@@ -27,6 +27,7 @@ class OutgoingFiles {
                               bool with_tensors = true);
 
   const Offer& offer() const { return offer_; }
+  void hide_source() { offer_.version = 0; }
   // Returns true if it ends this transfer.
   bool on_answer(const Answer& answer);
   // The Offer, and then Chunks while the receiver wants them. Throws Error if a file has shrunk.

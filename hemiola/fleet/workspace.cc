@@ -131,19 +131,27 @@ void Workspace::queue_removals() {
 }
 
 void Workspace::deliver(const std::string& path, net::Fd asker) {
-  delivered_.insert(path);
+  const size_t first = queue_.size();
+  queue_files(path, std::make_shared<net::Fd>(std::move(asker)));
+  for (size_t n = first; n < queue_.size(); ++n) queue_[n].needs_copy = true;
+}
+
+void Workspace::follow(const std::string& path, net::Fd asker) {
+  followed_.insert(path);
   queue_files(path, std::make_shared<net::Fd>(std::move(asker)));
 }
 
 void Workspace::release_askers() {
-  for (Upload& upload : queue_) upload.asker.reset();
+  for (Upload& upload : queue_) {
+    if (upload.kept) upload.asker.reset();
+  }
 }
 
 void Workspace::on_process_end(bool as_leader) {
   queue_results();
   if (!as_leader) return;
-  delivered_.insert(fs::weakly_canonical(path_));
-  for (const std::string& path : delivered_) {
+  followed_.insert(fs::weakly_canonical(path_));
+  for (const std::string& path : followed_) {
     if (is_there(path)) queue_files(path, nullptr);
   }
 }
@@ -160,6 +168,7 @@ void Workspace::open(const Upload& upload) {
   } else if (sending_version_ != 0 && sending_version_ != sent_versions_[upload.name]) {
     sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
                                    : OutgoingFiles::file(path, upload.name, upload.kept);
+    if (upload.needs_copy) sending_->hide_source();
   }
 }
 

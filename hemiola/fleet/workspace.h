@@ -22,11 +22,15 @@ class Workspace {
 
   // Uploads a program's file or folder. `asker` then gets the first error, if any, and is closed.
   void deliver(const std::string& path, net::Fd asker);
+  // Likewise for output that stays in its place: files that the launcher sees are not copied, and
+  // later changes are uploaded when the leader's process ends.
+  void follow(const std::string& path, net::Fd asker);
   // Deletes the launcher's copy of a checkpoint that a framework has rotated out, once a newer
   // one has arrived.
   void withdraw(const std::string& path);
+  // Lets the programs continue, as far as they can then delete their files without harm.
   void release_askers();
-  // With `as_leader` it also uploads what the program has added to delivered folders and the run's.
+  // With `as_leader` it also uploads what the program has added to followed folders and the run's.
   void on_process_end(bool as_leader);
 
   // The next Offer or Chunk.
@@ -51,6 +55,7 @@ class Workspace {
     bool has_manifest = false;
     std::shared_ptr<net::Fd> asker = nullptr;  // shared by all files of one request
     net::Fd kept = {};                         // the program may delete its file without waiting
+    bool needs_copy = false;                   // even if the launcher sees the file
   };
 
   void queue_results();
@@ -67,7 +72,7 @@ class Workspace {
   MachineId predecessor_ = 0;
   std::optional<RunFolder> own_folder_;
 
-  std::set<std::string> delivered_;  // the paths of deliver()
+  std::set<std::string> followed_;   // paths
   std::set<std::string> withdrawn_;  // names
   std::deque<Upload> queue_;
   std::optional<OutgoingFiles> sending_;  // the first of the queue

@@ -66,21 +66,26 @@ def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[A
     with open_atomically(path, supersede=True) as file:
         for part in make_parts():
             file.write(part)
-    deliver(path)
+    follow(path)
 
 
-def deliver(path: str | os.PathLike, wait: bool = True) -> None:
+def deliver(path: str | os.PathLike) -> None:
+    """Has this machine's agent, if there is one, copy a file or folder to the launcher."""
+    _ask_agent(b"deliver", path, wait=True)
+
+
+def follow(path: str | os.PathLike, wait: bool = True) -> None:
     """Has this machine's agent upload a file or folder that the leader has written.
 
     Nothing happens without an agent, or if the launcher sees the files. The agent looks for
     changes once more when the leader's process ends. Wait inside once(), so that the next leader
     writes the files again if this machine is lost first.
     """
-    _ask_agent(b"deliver", path, wait)
+    _ask_agent(b"follow", path, wait)
 
 
 def withdraw(path: str | os.PathLike) -> None:
-    """Deletes the launcher's copy of a rotated checkpoint. Deliver its successor first."""
+    """Deletes the launcher's copy of a rotated checkpoint. follow() its successor first."""
     _ask_agent(b"withdraw", path, wait=False)
 
 

@@ -368,9 +368,10 @@ class Run:
         self._engine.call("once", call_and_flush)
 
     def deliver(self, path: str | os.PathLike) -> None:
-        """Sends a file or folder to the launcher, unless that sees it. Call it inside once().
+        """Copies a file or folder to the launcher of --listen or --hosts. Call it inside once().
 
-        With --listen or --hosts it arrives in files/ in the run's folder, as that of save() does.
+        It arrives in files/ in the run's folder, and stays there if you delete the original.
+        Without such a launcher nothing is copied.
         """
         if not os.path.exists(path):
             raise Error(f"this node has no {path}; call deliver() in the once() that writes it")

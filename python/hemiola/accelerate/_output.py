@@ -9,7 +9,7 @@ from typing import Any
 
 import accelerate
 
-from .._base.publish import STAGING_PREFIX, deliver, staging_folder, withdraw
+from .._base.publish import STAGING_PREFIX, follow, staging_folder, withdraw
 from .._core import Error
 from .._frameworks import patch_attributes
 from ._trackers import Trackers
@@ -134,7 +134,7 @@ class SingleWriter(accelerate.Accelerator):
     def _deliver(self, wait: bool = True) -> None:
         for path in (self.project_dir, self.logging_dir, *self._saved_paths):
             if path and os.path.exists(path):
-                deliver(path, wait)
+                follow(path, wait)
 
 
 def _remove_oldest(newest: Path, limit: int) -> None:

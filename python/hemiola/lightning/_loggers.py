@@ -17,7 +17,7 @@ from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.utilities import rank_zero_only
 
 from .._base.paths import ANY_NAME, may_adopt
-from .._base.publish import deliver
+from .._base.publish import follow
 from .._frameworks import pair_with_saved, save_each
 from .._frameworks.collectives import Collectives
 from .._runtime import trackers
@@ -32,7 +32,7 @@ def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
     if is_writer and trainer.strategy.run:
         for logger in trainer.loggers:
             if isinstance(logger, CSVLogger | TensorBoardLogger):
-                deliver(logger.root_dir, wait=False)
+                follow(logger.root_dir, wait=False)
             if isinstance(logger, CSVLogger) and trainer.global_step > 0:
                 _continue_csv_file(logger)
             elif isinstance(logger, WandbLogger) and logger._id:

@@ -18,7 +18,7 @@ from lightning.pytorch.strategies import SingleDeviceStrategy
 from lightning.pytorch.trainer.states import TrainerFn
 
 from .. import torch as hemiola_torch
-from .._base.publish import deliver, withdraw
+from .._base.publish import follow, withdraw
 from .._core import Error
 from .._frameworks.collectives import Collectives
 from .._frameworks.named_sums import StepMetrics
@@ -323,7 +323,7 @@ class Strategy(SingleDeviceStrategy):
             content = checkpoint if is_final else connector.dump_checkpoint(
                 weights_only="optimizer_states" not in checkpoint)
             self.checkpoint_io.save_checkpoint(content, filepath, storage_options=storage_options)
-            deliver(filepath)
+            follow(filepath)
 
         self._once(write)
 

@@ -18,7 +18,7 @@ from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
 from .._base.paths import ANY_NAME, may_adopt
-from .._base.publish import deliver, staging_folder, withdraw
+from .._base.publish import follow, staging_folder, withdraw
 from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
@@ -54,7 +54,7 @@ class SingleWriter:
         def write() -> None:
             with staging_folder(target) as staging:
                 save(str(staging), _internal_call=True)
-            deliver(target)
+            follow(target)
 
         self._collectives.once(write)
 
@@ -100,7 +100,7 @@ class SingleWriter:
     def _on_writer_change(self, is_writer: bool) -> None:
         self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
         if is_writer:
-            deliver(self.args.output_dir, wait=False)
+            follow(self.args.output_dir, wait=False)
         if not is_writer or self._tracker_runs is None:
             return
         # The progress bar and the integrations were initialized while this node was not the writer,
@@ -153,7 +153,7 @@ class SingleWriter:
             rotate_checkpoints(output_dir, self.args.save_total_limit,
                                self.state.best_model_checkpoint, use_mtime=True)
             rotated = before - set(os.listdir(output_dir))
-            deliver(output_dir, wait=self.control.should_training_stop)
+            follow(output_dir, wait=self.control.should_training_stop)
             for checkpoint in rotated:
                 withdraw(os.path.join(output_dir, checkpoint))
 
