@@ -207,7 +207,8 @@ void Fleet::wait(std::vector<pollfd> fds) {
   for (const std::string& text : roster_.take_notices()) notice(text);
   send_dismissals();
   if (roster_.has_failed_to_stop())
-    throw Error("none of the job's machines answers", ErrorCode::unavailable);
+    throw Error("the job cannot be saved without the machines that do not answer",
+                ErrorCode::unavailable);
 }
 
 void Fleet::send_dismissals() {

@@ -124,6 +124,9 @@ void Roster::take_states(const Status& status) {
     p.state.joins_later = chosen.joins_later;
     p.state.precedes_job = chosen.precedes_job;
     p.orders.startup.clear();
+    if (is_member(p) &&
+        (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))
+      has_ended_gracefully_ = true;
   }
 }
 
@@ -210,6 +213,7 @@ void Roster::refuse(MachineId machine, const std::string& problem) {
 
 void Roster::update(Instant now) {
   now_ = now;
+  if (has_failed_to_stop()) return;
   Instant last_heard = hears_since_;
   bool hears_member = false;
   std::set<MachineId> succeeded;
@@ -233,29 +237,35 @@ void Roster::update(Instant now) {
   }
   for (const MachineId id : gone) remove(id);
   has_waited_ = last_heard - hears_since_ >= silence_limit_;
-  give_up_unreachable_processes();
-}
 
-void Roster::give_up_unreachable_processes() {
-  const auto is_cut_off = [this](const Member& member) {
-    const auto p = processes_.find(member.node.value);
-    return p != processes_.end() && p->second.state.running &&
-           now_ - machines_.at(p->second.machine).last_heard > kOutage;
-  };
-  const bool hears_no_member =
-      membership_.nodes() > 0 && std::ranges::all_of(membership_.members, is_cut_off);
   for (auto& [node, p] : processes_) {
-    if (!p.state.running || (!p.orders.kill && p.orders.signal == 0)) continue;
-    // The order will not reach it. A stop waits longer than a kill, because it would save.
-    const Machine& machine = machines_.at(p.machine);
-    const bool is_away =
-        !is_heard(machine) && (p.orders.kill || now_ - machine.last_heard >= silence_limit_);
-    if (!holds_starts_ && !is_away) continue;
-    has_failed_to_stop_ = hears_no_member && p.orders.signal != 0;
-    if (has_failed_to_stop_) return;
+    if (!misses_its_order(p) || holds_up_stop(p)) continue;
     end_unseen(p.state);
     p.state.killed_by_supervisor = true;
   }
+}
+
+// A stop waits longer than a kill, because it would save.
+bool Roster::misses_its_order(const Process& p) const {
+  if (!p.state.running || (!p.orders.kill && p.orders.signal == 0)) return false;
+  const Machine& machine = machines_.at(p.machine);
+  return holds_starts_ ||
+         (!is_heard(machine) && (p.orders.kill || now_ - machine.last_heard >= silence_limit_));
+}
+
+bool Roster::holds_up_stop(const Process& p) const {
+  return misses_its_order(p) && p.orders.signal != 0 && !has_ended_gracefully_ &&
+         membership_.has(NodeId{p.state.node}, p.state.instance);
+}
+
+bool Roster::has_failed_to_stop() const {
+  const auto is_at_work = [this](const auto& entry) {
+    const auto& [id, machine] = entry;
+    return is_heard(machine) && (runs_member(id) || machine.status.is_uploading);
+  };
+  return std::ranges::any_of(processes_,
+                             [this](const auto& entry) { return holds_up_stop(entry.second); }) &&
+         std::ranges::none_of(machines_, is_at_work);
 }
 
 void Roster::release_nodes(MachineId machine) {
@@ -328,6 +338,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes) 
   attempt_ = attempt;
   max_nodes_ = max_nodes;
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;
+  has_ended_gracefully_ = false;
   failed_starts_.clear();
   membership_ = {};
   places_.clear();

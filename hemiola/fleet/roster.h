@@ -72,8 +72,9 @@ class Roster {
   std::vector<uint32_t> take_added_nodes();
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
 
-  // Whether a stop has reached no member. They may still be training, so they stay in to_save().
-  bool has_failed_to_stop() const { return has_failed_to_stop_; }
+  // Whether a stop is held up by members out of reach. They may still be training, or hold unsaved
+  // work, so they stay in to_save().
+  bool has_failed_to_stop() const;
   bool is_collecting() const;
   // Whether the leader's machine has reported its end, and its files have arrived.
   bool has_results() const { return has_results_; }
@@ -112,7 +113,8 @@ class Roster {
   void on_outage_end(MachineId machine, Instant now);
   void take_states(const Status& status);
   void set_leader(uint64_t instance);
-  void give_up_unreachable_processes();
+  bool misses_its_order(const Process& process) const;
+  bool holds_up_stop(const Process& process) const;
   void admit_if_tested(Machine& machine);
   void release_nodes(MachineId machine);
   void remove(MachineId machine);
@@ -130,7 +132,7 @@ class Roster {
   StartupMessage common_;
   uint32_t max_nodes_ = 0;
   Membership membership_;
-  bool holds_starts_ = false, has_failed_to_stop_ = false;
+  bool holds_starts_ = false, has_ended_gracefully_ = false;
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;
   // By node. A node keeps its place from one process to the next.

@@ -269,6 +269,26 @@ def test_a_stop_that_reaches_no_machine_gives_up_and_loses_no_work(network, flee
     assert notes("starts") == ["a"]
 
 
+def test_a_stop_that_reaches_only_the_launchers_own_node_loses_no_work(network):
+    fleet = Fleet(network.public("launcher"), "tables")
+    fleet.launch(f"--listen={PORT}", IMPATIENT)
+    fleet.wait_for_training(fleet.home)
+    agents = [fleet.add(network.public(name)) for name in "ab"]
+    fleet.home.shell("ip link set own down")
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [RETRY]
+    fleet.home.shell("ip link set own up")
+    fleet.launch(f"--listen={PORT}", IMPATIENT, "--resume")
+    # The stop may have been waiting in a connection, and then takes effect now.
+    known = len(notes("epochs-a"))
+    wait_until(lambda: fleet.launcher.poll() or len(notes("epochs-a")) > known + 3)
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher, *agents) == [STOPPED] * 3
+    assert notes("starts").count("a") == 1
+    fleet.listen("--resume")
+    fleet.finish(fleet.add(network.public("c")))
+
+
 def test_the_launchers_own_node_replaces_an_uploaded_file(network, fleet):
     fleet.launch(f"--listen={PORT}")
     fleet.wait_for_training(fleet.home)
