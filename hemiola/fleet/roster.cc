@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "hemiola/fleet/gateway.h"
+#include "hemiola/launch/node_process.h"
 #include "hemiola/net/membership/membership_server.h"
 
 namespace hemiola::fleet {
@@ -54,6 +55,8 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                              .precedes_job = p.precedes_job,
                              .running = true};
     processes_[p.node] = {p.machine, state, {p.instance}};
+    if (retired_.contains(places_[p.node]))
+      processes_[p.node].orders.request = static_cast<char>(NodeProcess::Request::leave);
   }
   set_leader(membership_.nodes() > 0  ? membership_.members[0].instance
              : processes_.contains(0) ? processes_.at(0).state.instance

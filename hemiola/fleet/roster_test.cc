@@ -394,6 +394,9 @@ TEST(Roster, A_retired_node_stays_out_under_the_next_launcher_and_in_the_next_at
   EXPECT_EQ(roster->to_save().processes.at(0).local_rank, 1u);   // the GPU that was not retired
   roster->start({.place = {.self = NodeId{1}, .instance = 3}});  // as `hemiola join` does
   EXPECT_EQ(roster->to_save().processes.at(1).local_rank, 0u);
+  roster->retire(1);
+  launch(roster->to_save());
+  EXPECT_NE(roster->orders_for_node(1).request, 0);  // the first may not have arrived
 }
 
 TEST(Roster, A_job_that_is_stopped_while_its_starts_are_held_has_nothing_to_collect) {
