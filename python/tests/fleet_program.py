@@ -45,6 +45,8 @@ def epochs(run):
 
 def exact_steps():
     run = hemiola.join()
+    while Path("preparing").exists():
+        work()
     weights = np.arange(1000, dtype=np.float32)
     exact = run._exact_steps([("weights", weights.size, True)], save=lambda: [weights],
                              load=lambda view: np.copyto(weights, np.frombuffer(view, np.float32)))

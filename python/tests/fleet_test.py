@@ -315,6 +315,23 @@ def test_a_stopped_job_resumes_on_new_machines(network, mode, folder):
     fleet.finish(*agents)
 
 
+def test_a_resume_survives_the_loss_of_the_only_node_that_has_the_checkpoint(network, fleet):
+    fleet.launch(f"--listen={PORT}")
+    fleet.wait_for_training(fleet.home)
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [STOPPED]
+    (a := network.public("a")).shell("touch preparing")
+    fleet.launch(f"--listen={PORT}", "--resume", "--min-nodes=2", "cluster.say_wait_s=1")
+    agent = fleet.join(a, "-n", "2")
+    fleet.wait_until(lambda: "still loading" in log_of(fleet.home))
+    fleet.home.kill("python")
+    fleet.wait_until(lambda: notes("starts").count("launcher") == 3)
+    a.shell("rm preparing")
+    fleet.wait_for_training(a)
+    fleet.finish(agent)
+    assert int(notes("epochs-a")[0]) > 3
+
+
 @pytest.mark.parametrize("mode", ["tables", "exact_steps"])
 def test_all_machines_are_preempted_and_a_new_one_continues(network, mode):
     fleet = Fleet(network.public("launcher"), mode)

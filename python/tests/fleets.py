@@ -102,7 +102,9 @@ class Fleet:
             Path("solo").mkdir()
             subprocess.run([*self._program[:-1], ".", epochs], cwd="solo", env=ENVIRONMENT,
                            check=True, stdout=subprocess.DEVNULL)
-            assert ((self.run / "files/model.safetensors").read_bytes()
-                    == Path("solo/model.safetensors").read_bytes())
+            model = self.run / "files/model.safetensors"
+            if self.home.name in notes("starts") and not model.exists():  # its own node saved it
+                model = self.home.disk / model.name
+            assert model.read_bytes() == Path("solo/model.safetensors").read_bytes()
         assert {"metrics.jsonl", "record.json", "report.html"} <= set(os.listdir(self.run))
         return json.loads((self.run / "summary.json").read_text()).get("survived")

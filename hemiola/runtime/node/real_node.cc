@@ -390,6 +390,9 @@ void RealNode::locate_run() {
   located_run_ =
       asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
            : RemoteRun{setup_.flags};
+  const ResumeFlags& resume = located_run_->flags.resume;
+  if (asks && supervisor_ && !place_.joins_later && resume && !sees_checkpoint(resume))
+    throw Error("node 0 was lost before it had sent the checkpoint", ErrorCode::state_lost);
 }
 
 // On several machines, only the first membership says whose backups this node keeps. It forms as
