@@ -124,7 +124,7 @@ uint32_t Fleet::begin(const Flags& flags) {
     common.settings.push_back(
         {"cluster.max_nodes", std::to_string(config_.max_nodes()), "the launcher"});
   }
-  roster_.begin(random_id(), std::move(common), config_.max_nodes());
+  roster_.begin(random_id(), std::move(common), config_.max_nodes(), config_.cluster.min_nodes);
   if (!roster_.status_of(roster_.leader()).sees_run_folder) open_first_files(flags.resume);
   return roster_.common_startup().nodes;
 }
@@ -162,6 +162,12 @@ void Fleet::end(JobPolicy::Result& result) {
           ? std::ranges::count(result.failures, ErrorCode::disk_full, &RunFailed::code) == 0
           : result.exit_code == kStoppedEarlyStatus && roster_.has_lost_member();
   result.was_false_start = config_.survives() && roster_.has_lost_first_node();
+  if (config_.survives() && !has_succeeded && !result.was_false_start &&
+      roster_.defer_unready_machines()) {
+    result.was_false_start = true;
+    result.restart = JobPolicy::Result::Restart::yes;
+    return;
+  }
   if (!options_.listen.empty() && (roster_.refuse_broken_machines() || lacks_machines))
     result.restart = JobPolicy::Result::Restart::yes;
 }
@@ -217,6 +223,8 @@ void Fleet::send_dismissals() {
     if (!connection) continue;
     connection->send(dismissal);
     connection->is_dismissed = true;
+    const size_t host = hosts_.host_at(connection->address);
+    if (host < hosts_.size() && dismissal.exit_code == kFailedStatus) hosts_.give_up(host);
   }
 }
 

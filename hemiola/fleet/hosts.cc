@@ -117,7 +117,7 @@ void Hosts::watch(std::vector<pollfd>& fds) const {
 
 void Hosts::serve(net::Connector& connector, Instant now) {
   for (Host& host : hosts_) {
-    if (host.pid == 0 && now >= host.next_try) start(host);
+    if (host.is_wanted && host.pid == 0 && now >= host.next_try) start(host);
     while (host.connection) {
       char byte = 0;
       const ssize_t got = ::recv(host.connection.get(), &byte, 1, 0);
@@ -152,8 +152,9 @@ void Hosts::on_detached(size_t index, Instant now) {
 }
 
 bool Hosts::is_connecting() const {
-  return std::ranges::any_of(
-      hosts_, [](const Host& host) { return !host.is_attached && host.failures < kTriesOfHost; });
+  return std::ranges::any_of(hosts_, [](const Host& host) {
+    return host.is_wanted && !host.is_attached && host.failures < kTriesOfHost;
+  });
 }
 
 std::vector<std::string> Hosts::unreachable() const {

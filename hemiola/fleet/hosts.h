@@ -39,6 +39,8 @@ class Hosts {
   const std::string& ip_of(size_t host) const { return hosts_[host].ip; }
   void on_attached(size_t host);
   void on_detached(size_t host, Instant now);
+  // Its agent was refused, so it gets no other.
+  void give_up(size_t host) { hosts_[host].is_wanted = false; }
 
   // Whether some host is neither attached nor has failed repeatedly.
   bool is_connecting() const;
@@ -52,7 +54,7 @@ class Hosts {
     pid_t pid = 0;       // of ssh or the bridge
     net::Fd connection;  // until the greeting has arrived
     std::string line;
-    bool is_attached = false;
+    bool is_attached = false, is_wanted = true;
     uint32_t failures = 0;  // in a row
     Instant next_try;
   };

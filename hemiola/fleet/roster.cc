@@ -7,11 +7,14 @@
 #include <algorithm>
 
 #include "hemiola/fleet/gateway.h"
+#include "hemiola/launch/job_policy.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/net/membership/membership_server.h"
 
 namespace hemiola::fleet {
 namespace {
+
+constexpr uint32_t kFaultsToSetAside = 3;
 
 std::optional<bool> has_reached(const Status& from, const Status& to) {
   const auto probe = std::ranges::find(from.probes, to.machine, &Status::Probe::peer);
@@ -127,6 +130,7 @@ void Roster::take_states(const Status& status) {
     p.state.joins_later = chosen.joins_later;
     p.state.precedes_job = chosen.precedes_job;
     p.orders.startup.clear();
+    if (p.state.report.advanced && !p.advanced_at) p.advanced_at = now_;
     if (is_member(p) &&
         (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))
       has_ended_gracefully_ = true;
@@ -156,7 +160,7 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
   // A channel that keeps breaking must not hold up the job for ever.
   const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
   const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
-    const auto& [machine, state, orders] = entry.second;
+    const auto& [machine, state, orders, advanced_at] = entry.second;
     const NodeId node{state.node};
     if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
       return false;
@@ -337,18 +341,26 @@ bool Roster::can_take_over() const {
                              [](const auto& entry) { return entry.second.state.pid != 0; });
 }
 
-void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes) {
+void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
+                   uint32_t min_nodes) {
   attempt_ = attempt;
   max_nodes_ = max_nodes;
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;
   has_ended_gracefully_ = false;
   failed_starts_.clear();
+  slow_starts_.clear();
+  good_starts_.clear();
+  faults_.clear();
   membership_ = {};
   places_.clear();
   processes_.clear();
   removed_nodes_.clear();
   common_ = std::move(common);
-  common_.nodes = static_cast<uint32_t>(take_added_nodes().size());
+  auto ready = usable_machines();
+  std::erase_if(ready, [](const Machine* machine) { return machine->is_deferred; });
+  place_nodes(ready, max_nodes);
+  place_nodes(usable_machines(), min_nodes);
+  common_.nodes = static_cast<uint32_t>(places_.size());
   common_.settings.push_back({"cluster.nodes", std::to_string(common_.nodes), "the launcher"});
   leader_ = places_.at(0).machine;
   leaders_ = {leader_};
@@ -382,11 +394,10 @@ void Roster::retire(uint32_t node) {
 }
 
 // Round-robin, so that the machines can keep each other's backups in equal shares.
-std::vector<uint32_t> Roster::take_added_nodes() {
+std::vector<uint32_t> Roster::place_nodes(std::vector<const Machine*> machines, uint32_t end) {
   std::vector<uint32_t> added;
-  auto machines = usable_machines();
   const auto nodes = [this](const Machine* machine) { return nodes_on(machine->status.machine); };
-  for (uint32_t node = 0; node < max_nodes_; ++node) {
+  for (uint32_t node = 0; node < end; ++node) {
     if (places_.contains(node) || processes_.contains(node)) continue;
     std::erase_if(machines, [&](const Machine* machine) {
       return free_slot_on(machine->status.machine).local_rank >= machine->status.slots;
@@ -439,12 +450,64 @@ void Roster::forget(uint32_t node) {
   const auto entry = processes_.extract(node);
   if (!entry) return;
   const Process& p = entry.mapped();
-  if (p.state.is_fault() && !p.state.report.joined)
+  if (p.state.is_fault() && places_.contains(node)) count_fault(p);
+  if (p.state.report.joined) {
+    good_starts_.insert(p.machine);
+  } else if (p.state.is_fault()) {
     failed_starts_[p.machine] = p.state.end_message();
+  } else if (p.state.ending() == Ending::dismissed) {
+    slow_starts_.insert(p.machine);
+  }
+}
+
+void Roster::count_fault(const Process& p) {
+  const Slot slot = places_.at(p.state.node);
+  std::string way = p.state.end_summary() + p.state.report.outcome.value_or(NodeOutcome{}).reason;
+  std::erase_if(way, [](char c) { return c >= '0' && c <= '9'; });  // nodes, steps and sizes
+  Faults& faults = faults_[slot];
+  const bool was_useful = p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime;
+  faults = {way, was_useful || way != faults.way ? 1 : faults.count + 1};
+  const bool works_elsewhere = std::ranges::any_of(processes_, [&](const auto& entry) {
+    const auto& [node, other] = entry;
+    return other.advanced_at && other.state.ending() == Ending::none && places_.contains(node) &&
+           faults_[places_.at(node)].way != way;
+  });
+  if (faults.count < kFaultsToSetAside || !works_elsewhere) return;
+
+  const std::string problem = fmt::format("{}; it is set aside after {} such failures",
+                                          p.state.end_message(), faults.count);
+  retired_.insert(slot);
+  removed_nodes_.push_back(p.state.node);
+  places_.erase(p.state.node);
+  if (nodes_on(slot.machine) == 0) return refuse(slot.machine, problem);
+  notices_.push_back(problem);
+}
+
+// A failure ends the attempt before the other machines have had their time.
+bool Roster::defer_unready_machines() {
+  if (membership_.nodes() > 0) return false;
+  std::vector<MachineId> unready;
+  bool has_other = false;
+  for (const Machine* machine : usable_machines()) {
+    const MachineId id = machine->status.machine;
+    if (machine->is_deferred) continue;
+    if (failed_starts_.empty() ? slow_starts_.contains(id) : failed_starts_.contains(id)) {
+      unready.push_back(id);
+    } else {
+      has_other = true;
+    }
+  }
+  if (!has_other) return false;
+  for (const MachineId id : unready) machines_.at(id).is_deferred = true;
+  return !unready.empty();
 }
 
 bool Roster::refuse_broken_machines() {
-  if (!has_run_before_ || membership_.nodes() > 0) return false;
+  const bool has_worked =
+      has_run_before_ || std::ranges::any_of(good_starts_, [this](MachineId id) {
+        return !failed_starts_.contains(id);
+      });
+  if (!has_worked || membership_.nodes() > 0) return false;
   for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem);
   return !failed_starts_.empty();
 }

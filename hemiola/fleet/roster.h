@@ -7,6 +7,8 @@
 //  - A silent machine keeps its members while there is a member that the launcher hears. The nodes
 //    may still reach each other, and remove it if they do not.
 //  - Just after an outage no running process is removed, because its links may have been relayed.
+//  - A slot whose processes soon fail three times in the same way is set aside, unless the same
+//    happens wherever the job is running. A machine without other slots is then refused.
 #pragma once
 
 #include <map>
@@ -55,8 +57,9 @@ class Roster {
   uint32_t slots() const;
   // Whether a process of the saved attempt has been found, which is then taken over.
   bool can_take_over() const;
-  // Gives all slots a node, and completes `common` accordingly. REQUIRES: slots() > 0.
-  void begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes);
+  // Gives all slots a node, and completes `common` accordingly. Deferred machines are left for
+  // take_added_nodes(), unless `min_nodes` needs them. REQUIRES: slots() > 0.
+  void begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes, uint32_t min_nodes = 1);
   const StartupMessage& common_startup() const { return common_; }
   const Membership& membership() const { return membership_; }
   MachineId leader() const { return leader_; }
@@ -69,7 +72,7 @@ class Roster {
   void forget(uint32_t node);
   void retire(uint32_t node);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
-  std::vector<uint32_t> take_added_nodes();
+  std::vector<uint32_t> take_added_nodes() { return place_nodes(usable_machines(), max_nodes_); }
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
 
   // Whether a stop is held up by members out of reach. They may still be training, or hold unsaved
@@ -84,8 +87,10 @@ class Roster {
   bool has_lost_first_node() const {
     return membership_.nodes() == 0 && places_.size() < common_.nodes;
   }
-  // Refuses the machines whose program has kept this attempt from beginning, provided that an
-  // earlier attempt has shown that the job works. Returns whether there were any.
+  // Defers the machines whose program has kept this attempt from beginning, by failing or by not
+  // joining in time, provided that another can begin the next. Returns whether there were any.
+  bool defer_unready_machines();
+  // Refuses those whose program has failed, provided that it has worked elsewhere. Likewise.
   bool refuse_broken_machines();
 
  private:
@@ -95,11 +100,18 @@ class Roster {
     size_t order = 0;
     Instant last_heard;
     bool is_admitted = false;
+    bool is_deferred = false;  // it is added only when the job has begun
   };
   struct Process {
     MachineId machine = 0;
     ProcessState state;
     Orders::Process orders;
+    std::optional<Instant> advanced_at = {};
+  };
+  // Of one slot, in a row and in the same way.
+  struct Faults {
+    std::string way;
+    uint32_t count = 0;
   };
 
   bool is_heard(const Machine& machine) const;
@@ -108,6 +120,8 @@ class Roster {
   bool is_member(const Process& process) const;
   bool runs_member(MachineId machine) const;
   bool runs_process(MachineId machine) const;
+  // Places the free nodes below `end`.
+  std::vector<uint32_t> place_nodes(std::vector<const Machine*> machines, uint32_t end);
   bool is_taken(const Slot& slot) const;
   Slot free_slot_on(MachineId machine) const;
   void on_outage_end(MachineId machine, Instant now);
@@ -116,6 +130,7 @@ class Roster {
   bool misses_its_order(const Process& process) const;
   bool holds_up_stop(const Process& process) const;
   void admit_if_tested(Machine& machine);
+  void count_fault(const Process& process);
   void release_nodes(MachineId machine);
   void remove(MachineId machine);
 
@@ -135,9 +150,11 @@ class Roster {
   bool holds_starts_ = false, has_ended_gracefully_ = false;
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;
+  std::set<MachineId> slow_starts_, good_starts_;
   // By node. A node keeps its place from one process to the next.
   std::map<uint32_t, Slot> places_;
   std::set<Slot> retired_;  // also in later attempts, until the user starts a node there
+  std::map<Slot, Faults> faults_;
   std::map<uint32_t, Process> processes_;
   std::vector<uint32_t> removed_nodes_;
 

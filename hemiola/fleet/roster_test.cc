@@ -26,11 +26,16 @@ class ModelFleet {
     hidden_outages,
     hidden_uploads,
     no_added_nodes,
-    immortal_nodes
+    immortal_nodes,
+    no_deferral
   };
 
   ModelFleet(uint64_t seed, Sabotage sabotage) : random_(seed), sabotage_(sabotage) {
     for (uint64_t n = 2 + random_.below(2); n > 0; --n) add_machine();
+    if (machines_fail_ && random_.chance(0.3)) {
+      add_machine();
+      agents_.back().is_broken = true;
+    }
   }
 
   // Returns the first flaw, or an empty string.
@@ -64,6 +69,7 @@ class ModelFleet {
     Orders orders;
     std::map<uint64_t, Child> children;
     std::set<uint64_t> uploads;  // instances
+    bool is_broken = false;      // its program crashes before it joins
   };
 
   void require(bool holds, const char* flaw) {
@@ -165,7 +171,7 @@ class ModelFleet {
         agent.children[p.instance] = {{.node = node,
                                        .instance = p.instance,
                                        .pid = 1,
-                                       .report = {.joined = true},
+                                       .report = {.joined = !agent.is_broken},
                                        .running = true},
                                       orders.attempt,
                                       now_ + seconds(70)};
@@ -193,7 +199,10 @@ class ModelFleet {
   void run_node(Agent& agent, Child& child) {
     ProcessState& state = child.state;
     if (!state.running) return;
-    if (child.finishes_at) {
+    if (agent.is_broken) {
+      end(agent, child);
+      state.exit_code = 1;
+    } else if (child.finishes_at) {
       state.report.finishing = true;
       if (now_ >= *child.finishes_at) end(agent, child, kDoneStatus);
     } else if (agent.status.is_leaving) {
@@ -232,9 +241,12 @@ class ModelFleet {
       save();
     } else if (now_ >= work_ends_ && known.generation == roster_->membership().generation) {
       uint32_t slots = 0;
-      for (const Agent& agent : agents_) slots += agent.status.slots;
+      for (const Agent& agent : agents_) slots += agent.is_broken ? 0 : agent.status.slots;
       require(work_ends_ < kRecovered || known.nodes() == std::min(slots, kMaxNodes),
               "idle machine");
+      require(work_ends_ < kRecovered || slots >= kMaxNodes ||
+                  std::ranges::none_of(agents_, &Agent::is_broken),
+              "broken machine kept");
       for (const Member& m : known.members) reached.at(m.instance)->finishes_at = within(0, 40);
     }
   }
@@ -260,7 +272,8 @@ class ModelFleet {
     for (const auto& dismissal : roster_->take_dismissals()) {
       agents_.remove_if([&](const Agent& agent) {
         if (agent.status.machine != dismissal.first) return false;
-        require(agent.status.is_leaving && agent.uploads.empty(), "dismissed early");
+        require(agent.is_broken || (agent.status.is_leaving && agent.uploads.empty()),
+                "dismissed early");
         return true;
       });
     }
@@ -270,6 +283,7 @@ class ModelFleet {
       consult_policy();
     } else if (!roster_->is_collecting()) {
       is_done_ = policy_->result().exit_code == kDoneStatus && roster_->has_results();
+      if (sabotage_ != Sabotage::no_deferral) roster_->defer_unready_machines();
       policy_.reset();
     }
     save();
@@ -293,6 +307,7 @@ class ModelFleet {
     }
     for (const uint32_t node : actions.kill) roster_->orders_for_node(node).kill = true;
     for (const uint32_t node : actions.start) start(node, true);
+    for (const uint32_t node : roster_->take_removed_nodes()) policy_->on_removed(node);
     if (!policy_->has_begun() || policy_->is_ending() || sabotage_ == Sabotage::no_added_nodes)
       return;
     for (const uint32_t node : roster_->take_added_nodes()) {
@@ -354,7 +369,8 @@ TEST(Roster, The_oracle_notices_sabotage) {
                                        {hidden_outages, "member removed"},
                                        {hidden_uploads, "early results"},
                                        {no_added_nodes, "idle machine"},
-                                       {immortal_nodes, "no progress"}}) {
+                                       {immortal_nodes, "no progress"},
+                                       {no_deferral, "no progress"}}) {
     for (uint64_t seed = 0; ModelFleet(seed, sabotage).run() != flaw; ++seed)
       ASSERT_LT(seed, 300u) << flaw;
   }

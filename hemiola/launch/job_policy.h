@@ -55,7 +55,7 @@ class JobPolicy {
     int exit_code = kDoneStatus;  // unless the job is restarted
     std::vector<RunFailed> failures = {};
     Restart restart = Restart::no;
-    bool was_false_start = false;  // a machine went before the job began, so nothing was lost
+    bool was_false_start = false;  // a machine kept the job from beginning, so nothing was lost
   };
 
   // The caller starts the first process of each node. `history` must outlive this object.

@@ -146,6 +146,8 @@ class Supervisor {
     if (job_.signals.has_second()) policy_.on_second_signal();
     for (const uint32_t node : machines_.take_removed_nodes()) policy_.on_removed(node);
     consult_policy();
+    for (const uint32_t node : machines_.take_removed_nodes())
+      policy_.on_removed(node);  // set aside
     if (config_.survives() && policy_.has_begun() && !policy_.is_ending()) {
       for (const uint32_t node : machines_.take_added_nodes()) add_node(node);
     }
@@ -288,11 +290,11 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
       supervisor.print_exit_table();
       return result.exit_code;
     }
+    for (const RunFailed& failure : result.failures) print_notice(failure.text);
     if (result.was_false_start) {
-      print_notice("a machine has gone before the job could begin");
+      print_notice("the job had not begun, and starts again with the machines that are ready");
       continue;
     }
-    for (const RunFailed& failure : result.failures) print_notice(failure.text);
     if (result.exit_code != kStoppedEarlyStatus)
       print_notice("the running nodes no longer have the whole model");
     if (!job.history.allows_restart(has_advanced)) {

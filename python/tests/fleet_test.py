@@ -444,6 +444,23 @@ def test_a_machine_that_cannot_resume_the_job_does_not_end_it(network, fleet, da
     assert has_lost_no_epoch(a, c)
 
 
+@pytest.mark.parametrize("trouble", ["broken", "loading"])
+def test_a_job_begins_without_a_machine_that_is_not_ready(network, fleet, trouble):
+    a, odd = map(network.public, ["a", "odd"])
+    odd.shell(f"touch {trouble}")
+    fleet.listen("--min-nodes=2", "cluster.join_timeout_s=15")
+    late = fleet.join(odd)
+    fleet.wait_until(lambda: "1 of 2 nodes" in log_of(fleet.home))
+    agents = [fleet.add(a, "-n", "2")]
+    if trouble == "broken":
+        assert exit_codes(late) == [1] and "set aside" in log_of(fleet.home)
+    else:
+        odd.shell("rm loading")
+        fleet.wait_for_training(odd)
+        agents.append(late)
+    fleet.finish(*agents)
+
+
 def test_a_program_that_has_never_worked_fails_the_job(network, fleet):
     (a := network.public("a")).shell("touch broken")
     fleet.listen()
