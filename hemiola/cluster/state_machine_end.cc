@@ -98,8 +98,11 @@ void ClusterStateMachine::leave_if_in_the_way(Outbox& out) {
   }
   if (!calls_.knows_of_work()) return;
 
-  // The job cannot do without its only node, even if one of its workers waits for another.
-  const Activities job = membership_.nodes() > 1 ? status_.activities_in(membership_) : 0;
+  // The only node is replaced from a checkpoint, which pays only if another waits to be admitted.
+  const bool is_awaited = !is_stopping && coordinates() && coordinator_->has_node_to_admit();
+  const Activities job = membership_.nodes() > 1 ? status_.activities_in(membership_)
+                         : is_awaited            ? kWaiting
+                                                 : 0;
   const auto [action, warning] = hang_detector_.judge(node_.workers(), job, stopping_);
   status_.set_activities(options_.self, hang_detector_.activities());
   if (!warning.empty()) report_stall(warning, out);

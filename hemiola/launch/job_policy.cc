@@ -229,9 +229,13 @@ std::optional<Blame::Verdict> JobPolicy::verdict() const {
 JobPolicy::Result::Restart JobPolicy::restart() const {
   using enum Result::Restart;
   const auto any = [this](const auto& holds) { return std::ranges::any_of(unresolved_, holds); };
-  if (!options_.survives || signal_ != 0 || success_ != Ending::none ||
-      blame_.is_common_mistake() || (has_failed_ && has_begun_)) {
-    return no;
+  if (signal_ != 0 || success_ != Ending::none) return no;
+  if (!options_.survives || blame_.is_common_mistake() || (has_failed_ && has_begun_)) {
+    // No second node can show whether a crash was the machine's fault.
+    const bool may_be_accident = options_.nodes == 1 && has_begun_ && any([](const auto& p) {
+                                   return !p.report.outcome && p.exit_code > 128;
+                                 });
+    return options_.replaces_only_node && may_be_accident ? only_from_checkpoint : no;
   }
   if (any([](const auto& p) { return p.reported(ErrorCode::state_lost); })) return yes;
   if (has_failed_ || any([](const auto& p) { return p.ending() == Ending::failed; })) return no;

@@ -54,9 +54,9 @@ class Supervisor {
         job_(job),
         machines_(job.machines),
         first_nodes_(machines_.begin(flags)),
-        policy_(
-            {first_nodes_, config.survives(), config.cluster.patience, config.cluster.hang_limit},
-            job.history) {
+        policy_({first_nodes_, config.survives(), config.cluster.patience,
+                 config.cluster.hang_limit, config.cluster.survives_failures},
+                job.history) {
     if (config.survives() && !flags.run_folder.empty()) {  // requests find a job by its folder
       control_socket_.emplace(folder_.path() + "/control", flags.run_folder);
     }

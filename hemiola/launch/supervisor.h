@@ -2,7 +2,7 @@
 // the job. It is single-threaded and takes no part in training. It observes the processes and
 // carries out what job_policy.h decides.
 //
-// Nothing is restarted unless EngineConfig::survives(). The first SIGINT, SIGTERM, SIGHUP or
+// Nothing is restarted with cluster.on_loss=end. The first SIGINT, SIGTERM, SIGHUP or
 // SIGUSR1 asks the nodes to save their progress and shut down; a second one kills them.
 #pragma once
 

@@ -345,6 +345,25 @@ def test_all_machines_are_preempted_and_a_new_one_continues(network, mode):
     assert has_lost_no_epoch(a, c)
 
 
+@pytest.mark.parametrize("fault", ["crash", "hang"])
+def test_the_only_node_is_replaced_from_its_checkpoint(network, fleet, fault):
+    fleet.listen("checkpoint.every=2 epochs",
+                 "--max-nodes=1" if fault == "crash" else "cluster.hang_limit_s=5")
+    agents = [fleet.add(a := network.public("a"))]
+    fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
+    Path("hold").touch()
+    fleet.wait_until(lambda: notes("held"))
+    if fault == "crash":
+        os.kill(a.processes("python")[0], signal.SIGSEGV)
+    else:
+        agents.append(fleet.join(network.public("b")))
+    fleet.wait_until(lambda: notes("starts").count("a") == 2)
+    Path("hold").unlink()
+    fleet.wait_for_training(a)
+    fleet.finish(*agents)
+    assert notes("epochs-a").count("1") == 1
+
+
 def test_all_machines_vanish_and_a_new_one_continues(network, fleet):
     a, b, c = map(network.public, "abc")
     fleet.listen("checkpoint.every=2 epochs", IMPATIENT)
