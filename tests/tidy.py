@@ -226,7 +226,7 @@ TEXT_SUFFIXES = CPP_SUFFIXES + (".py", ".sh", ".cmake", ".md", ".toml", ".txt", 
 
 def folder_of(path):
     """The layer that a file belongs to; empty for tests, benches, examples and the like."""
-    found = re.match(r"(?:include/hemiola|hemiola|apps)/(\w+)/", path)
+    found = re.match(r"(?:include/hemiola(?:/unstable)?|hemiola|apps)/(?!unstable)(\w+)/", path)
     return found.group(1) if found else "api" if path.startswith("include/") else ""
 
 
@@ -444,7 +444,8 @@ def has_companion_file(stem, ending, files):
         return "hemiola/runtime/run_test.cc" in files  # its parts are tested through the public API
     if folder.count("/") > 1 or folder.endswith("/codec"):
         prefixes.append(folder.rpartition("/")[2])  # kge.h counts for models/kge/batch.cc
-    places = [folder, f"include/{folder}", "include/hemiola"]
+    places = [folder, *(f"include/hemiola{part}{below}" for part in ("", "/unstable")
+                        for below in ("", folder.removeprefix("hemiola")))]
     return any(f"{place}/{prefix}{ending}" in files for place in places for prefix in prefixes)
 
 

@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "cli/flag_values.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/nearest.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/nearest.h"
 #include "job/catalogue.h"
 #include "job/job_text.h"
 

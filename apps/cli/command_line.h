@@ -13,7 +13,7 @@
 #include "cli/report.h"
 #include "cli/runs.h"
 #include "hemiola/config.h"
-#include "hemiola/launch.h"
+#include "hemiola/unstable/launch.h"
 #include "job/job_text.h"
 #include "whatif/what_if.h"
 

@@ -15,8 +15,8 @@
 #include "data/generated/synthetic.h"
 #include "data/generated/wordnet.h"
 #include "data/generated/write.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/nearest.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/nearest.h"
 
 namespace hemiola {
 namespace {

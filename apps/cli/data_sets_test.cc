@@ -7,8 +7,8 @@
 #include "data/generated/fashion_mnist.h"
 #include "data/graphs/triples.h"
 #include "data/tabular/libsvm.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -8,10 +8,10 @@
 #include <optional>
 #include <sstream>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

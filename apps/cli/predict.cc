@@ -12,10 +12,10 @@
 #include "data/files/columns.h"
 #include "data/files/lines.h"
 #include "data/files/thread_runner.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/json.h"
 #include "hemiola/events.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 namespace {

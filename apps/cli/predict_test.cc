@@ -8,8 +8,8 @@
 #include <sstream>
 
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/json.h"
 #include "hemiola/storage/model_for_test.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 namespace {

@@ -11,9 +11,9 @@
 
 #include "cli/command_line.h"
 #include "cli/training_commands.h"
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/record/record.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/record/record.h"
+#include "hemiola/unstable/storage/run_folder.h"
 #include "job/catalogue.h"
 #include "job/job_text.h"
 

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "hemiola/error.h"
-#include "hemiola/record/record.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/record/record.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola {
 namespace {

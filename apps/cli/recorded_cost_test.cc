@@ -4,9 +4,9 @@
 
 #include <fstream>
 
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/record/record.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/record/record.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola {
 namespace {

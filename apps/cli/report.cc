@@ -7,15 +7,15 @@
 #include <optional>
 #include <ostream>
 
-#include "hemiola/core/text/human.h"
 #include "hemiola/error.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/net/http_server.h"
-#include "hemiola/record/diagnosis.h"
-#include "hemiola/record/page.h"
-#include "hemiola/storage/run_files.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/net/http_server.h"
+#include "hemiola/unstable/record/diagnosis.h"
+#include "hemiola/unstable/record/page.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola {
 namespace {

@@ -6,8 +6,8 @@
 #include <sstream>
 
 #include "hemiola/error.h"
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/record/page.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/record/page.h"
 
 namespace hemiola {
 namespace {

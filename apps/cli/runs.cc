@@ -11,13 +11,13 @@
 #include <utility>
 
 #include "data/files/json_lines.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/json.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/run_files.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/json.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola {
 namespace {

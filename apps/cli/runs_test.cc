@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <sstream>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola {
 namespace {

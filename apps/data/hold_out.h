@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "data/files/columns.h"
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <initializer_list>
 
-#include "hemiola/io/big_array.h"
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/big_array.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

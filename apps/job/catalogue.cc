@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 #include "job/file_job.h"
 #include "job/job.h"
 #include "models/list.h"

@@ -4,8 +4,8 @@
 
 #include <fstream>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -7,8 +7,8 @@
 #include <set>
 
 #include "data/files/source.h"
-#include "hemiola/core/check.h"
-#include "hemiola/written_settings.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/written_settings.h"
 #include "job/catalogue.h"
 #include "job/job_text.h"
 #include "models/list.h"

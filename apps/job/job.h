@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "data/options.h"
-#include "hemiola/core/text/settings.h"
 #include "hemiola/engine_settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 #include "models/model.h"
 
 namespace hemiola {

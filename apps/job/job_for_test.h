@@ -4,7 +4,7 @@
 #include <initializer_list>
 #include <string>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 #include "job/job.h"
 #include "job/job_text.h"
 

@@ -14,8 +14,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/nearest.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/nearest.h"
 #include "job/catalogue.h"
 
 namespace hemiola {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/written_settings.h"
+#include "hemiola/unstable/written_settings.h"
 
 namespace hemiola {
 

@@ -2,8 +2,8 @@
 
 #include "data/generated/fashion_mnist.h"
 #include "data/images/idx.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
 #include "job/job.h"
 #include "job/job_text.h"
 #include "models/dense/dense.h"

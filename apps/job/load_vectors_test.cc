@@ -1,9 +1,9 @@
 // Tests load_task() for embedding models, mainly on triples and text, whose table rows have names.
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/io/temp_folder.h"
 #include "job/job.h"
 #include "job/job_text.h"
 

@@ -1,7 +1,7 @@
 // Declares the settings of gradient descent that most models share.
 #pragma once
 
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 #include "models/model.h"
 #include "models/optimizer.h"
 #include "models/schedule.h"

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/description.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/list.h"
 
 namespace hemiola {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 #include "models/row_labels.h"
 #include "models/scores.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 namespace hemiola {
 

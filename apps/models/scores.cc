@@ -5,8 +5,8 @@
 #include <cmath>
 
 #include "data/tabular/examples.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 

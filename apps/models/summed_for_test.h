@@ -8,8 +8,8 @@
 #include <thread>
 #include <vector>
 
-#include "hemiola/core/local_parameters.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/task.h"
 
 namespace hemiola {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "data/files/number.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/memory/arena.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/memory/arena.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/model.h"
 #include "models/ranking/kernels.h"
 

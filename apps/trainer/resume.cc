@@ -6,10 +6,10 @@
 #include <array>
 #include <filesystem>
 
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/names_file.h"
 #include "models/user_items.h"
 #include "trainer/early_stopping.h"
 

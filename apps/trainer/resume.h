@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/storage/manifest.h"
 #include "trainer/trainer.h"
 
 namespace hemiola {

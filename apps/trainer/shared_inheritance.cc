@@ -12,9 +12,9 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/core/hash.h"
 #include "hemiola/error.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {

@@ -12,8 +12,8 @@
 #include <memory>
 #include <string>
 
-#include "hemiola/file_exchange.h"
 #include "hemiola/run.h"
+#include "hemiola/unstable/file_exchange.h"
 #include "models/model.h"
 
 namespace hemiola {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {

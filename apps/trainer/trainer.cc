@@ -11,8 +11,8 @@
 
 #include "data/cache/remote_cache.h"
 #include "data/files/thread_runner.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/storage/run_folder.h"
 #include "trainer/early_stopping.h"
 #include "trainer/resume.h"
 #include "trainer/shared_inheritance.h"

@@ -5,10 +5,10 @@
 #include <limits>
 #include <thread>
 
-#include "hemiola/events/json_text.h"
 #include "hemiola/events/summary.h"
 #include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/unstable/events/json_text.h"
 #include "job/job_text.h"
 
 namespace hemiola {

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/record/record.h"
 #include "hemiola/run.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::whatif {
 

@@ -10,7 +10,7 @@
 #include <stop_token>
 
 #include "data/files/source.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 #include "job/catalogue.h"
 #include "trainer/trainer.h"
 

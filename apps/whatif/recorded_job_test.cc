@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 #include "trainer/trainer.h"
 #include "whatif/what_if.h"
 

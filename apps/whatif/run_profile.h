@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "hemiola/exact_steps.h"
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::whatif {
 

@@ -6,7 +6,7 @@
 #include <cmath>
 #include <sstream>
 
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::whatif {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 #include "whatif/what_if.h"
 
 namespace hemiola::whatif {

@@ -20,8 +20,8 @@
 #include "bench/support/report.h"
 #include "hemiola/average/state_machine.h"
 #include "hemiola/cluster/state_machine.h"
-#include "hemiola/core/check.h"
 #include "hemiola/net/toy.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::bench {
 namespace {

@@ -5,7 +5,7 @@
 #include "bench/support/processes.h"
 #include "bench/support/report.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::bench {
 namespace {

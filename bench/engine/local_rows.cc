@@ -9,8 +9,8 @@
 
 #include "bench/support/report.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/table/client.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::bench {
 namespace {

@@ -23,8 +23,8 @@
 #include <vector>
 
 #include "bench/support/report.h"
-#include "hemiola/launch.h"
 #include "hemiola/run.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::bench {
 namespace {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "bench/support/report.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/dense/dense.h"
 
 namespace hemiola::bench {

@@ -14,8 +14,8 @@
 
 #include "bench/support/report.h"
 #include "data/graphs/triples.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/kge/kge.h"
 
 namespace hemiola::bench {

@@ -13,8 +13,8 @@
 
 #include "bench/support/report.h"
 #include "data/generated/synthetic.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/linear/linear.h"
 
 namespace hemiola::bench {

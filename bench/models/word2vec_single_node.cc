@@ -20,9 +20,9 @@
 #include "data/files/source.h"
 #include "data/text/text.h"
 #include "data/text/word_eval.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/word2vec/word2vec.h"
 
 namespace hemiola::bench {

@@ -8,10 +8,10 @@
 #include "bench/support/processes.h"
 #include "bench/support/report.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/table/client.h"
 #include "hemiola/table/state_machine.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::bench {
 namespace {

@@ -17,8 +17,8 @@
 #include <functional>
 #include <vector>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/toy.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::bench {
 

@@ -17,7 +17,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/run.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 namespace hemiola::bench {
 namespace {

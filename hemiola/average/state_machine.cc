@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/finite.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

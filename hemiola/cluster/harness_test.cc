@@ -1,7 +1,7 @@
 #include "hemiola/cluster/harness_test.h"
 
 #include "hemiola/cluster/log_text.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "hemiola/core/membership.h"
-#include "hemiola/core/text/settings.h"
 #include "hemiola/core/types.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "hemiola/cluster/harness_test.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

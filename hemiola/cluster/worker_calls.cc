@@ -8,7 +8,7 @@
 #include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/cluster/log_text.h"
 #include "hemiola/core/backup_ranks.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "hemiola/codec/kinds.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

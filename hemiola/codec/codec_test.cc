@@ -6,7 +6,7 @@
 #include <limits>
 
 #include "hemiola/codec/codec_for_test.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -1,7 +1,7 @@
 #include "hemiola/codec/error_feedback.h"
 
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

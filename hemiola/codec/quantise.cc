@@ -4,8 +4,8 @@
 #include <cmath>
 
 #include "hemiola/codec/kinds.h"
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

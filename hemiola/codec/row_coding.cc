@@ -9,8 +9,8 @@
 #include <string>
 
 #include "hemiola/codec/kernels.h"
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

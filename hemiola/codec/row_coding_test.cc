@@ -7,8 +7,8 @@
 #include <limits>
 #include <vector>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

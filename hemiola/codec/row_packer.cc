@@ -1,7 +1,7 @@
 #include "hemiola/codec/row_packer.h"
 
 #include "hemiola/core/finite.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

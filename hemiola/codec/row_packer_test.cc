@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

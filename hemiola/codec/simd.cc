@@ -1,7 +1,7 @@
 // The SIMD kernels of the codecs. Multiplications and additions are not fused (-ffp-contract=off),
 // because results would otherwise differ in the last bit between instruction sets.
 #include "hemiola/codec/kernels.h"
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 
 namespace hemiola {
 namespace {

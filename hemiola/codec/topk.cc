@@ -9,7 +9,7 @@
 #include <cstring>
 
 #include "hemiola/codec/kinds.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "hemiola/config/engine_config.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/core/text/settings.h"
 #include "hemiola/error.h"
-#include "hemiola/written_settings.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/core/text/settings.h"
+#include "hemiola/unstable/written_settings.h"
 
 namespace hemiola {
 namespace {

@@ -1,6 +1,6 @@
 #include "hemiola/config/scheme.h"
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

@@ -8,7 +8,7 @@
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/average/replicas/strategy.h"
 #include "hemiola/codec/codec.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -10,11 +10,11 @@
 #include "hemiola/average/replicas/options.h"
 #include "hemiola/codec/row_coding.h"
 #include "hemiola/config/scheme.h"
-#include "hemiola/core/text/settings.h"
 #include "hemiola/engine_settings.h"
 #include "hemiola/table/options/placement.h"
 #include "hemiola/table/options/sampling.h"
 #include "hemiola/table/options/staleness.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

@@ -1,4 +1,4 @@
-#include "hemiola/written_settings.h"
+#include "hemiola/unstable/written_settings.h"
 
 #include <fmt/core.h>
 
@@ -6,8 +6,8 @@
 #include <filesystem>
 #include <sstream>
 
-#include "hemiola/core/text/nearest.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/text/nearest.h"
 
 namespace hemiola {
 namespace {

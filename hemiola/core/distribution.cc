@@ -5,7 +5,7 @@
 #include <cmath>
 #include <utility>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

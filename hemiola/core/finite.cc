@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <cstring>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

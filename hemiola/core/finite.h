@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <span>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

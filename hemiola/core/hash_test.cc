@@ -1,4 +1,4 @@
-#include "hemiola/core/hash.h"
+#include "hemiola/unstable/core/hash.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

@@ -1,4 +1,4 @@
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
 #include <gtest/gtest.h>
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/finite.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

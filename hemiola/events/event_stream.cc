@@ -9,8 +9,8 @@
 #include <cstdio>
 #include <utility>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/events.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
 namespace {

@@ -7,10 +7,10 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "hemiola/core/text/json.h"
 #include "hemiola/events.h"
 #include "hemiola/events/summary_for_test.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/text/json.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -1,8 +1,8 @@
-#include "hemiola/events/json_text.h"
+#include "hemiola/unstable/events/json_text.h"
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/json.h"
 #include "hemiola/events/summary.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 namespace {

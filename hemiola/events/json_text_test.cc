@@ -1,12 +1,12 @@
-#include "hemiola/events/json_text.h"
+#include "hemiola/unstable/events/json_text.h"
 
 #include <gtest/gtest.h>
 
 #include <limits>
 
-#include "hemiola/core/check.h"
 #include "hemiola/events/summary.h"
 #include "hemiola/events/summary_for_test.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -11,12 +11,12 @@
 #include <iterator>
 #include <system_error>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/core/text/json.h"
-#include "hemiola/events/json_text.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/json.h"
+#include "hemiola/unstable/events/json_text.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

@@ -6,11 +6,11 @@
 #include <fstream>
 #include <sstream>
 
-#include "hemiola/core/check.h"
-#include "hemiola/events/json_text.h"
 #include "hemiola/events/summary_for_test.h"
 #include "hemiola/io/file_size_limit_for_test.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/events/json_text.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -14,11 +14,11 @@
 #include <thread>
 #include <utility>
 
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/core/text/human.h"
 #include "hemiola/events.h"
 #include "hemiola/events/text_lines.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

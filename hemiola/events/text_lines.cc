@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola {
 namespace {

@@ -7,8 +7,6 @@
 #include <list>
 #include <sstream>
 
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/core/text/human.h"
 #include "hemiola/fleet/gateway.h"
 #include "hemiola/fleet/output.h"
 #include "hemiola/fleet/results.h"
@@ -18,6 +16,8 @@
 #include "hemiola/launch/this_process.h"
 #include "hemiola/launch/user_command.h"
 #include "hemiola/net/membership/membership_server.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::fleet {
 namespace {

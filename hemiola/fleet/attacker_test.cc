@@ -10,9 +10,9 @@
 #include <future>
 
 #include "hemiola/fleet/gateway.h"
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/net/channel.h"
 #include "hemiola/net/links.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola::fleet::attacks {
 namespace {

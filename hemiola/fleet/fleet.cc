@@ -6,11 +6,11 @@
 
 #include <filesystem>
 
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/launch/user_command.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
 namespace {

@@ -10,12 +10,12 @@
 #include <filesystem>
 #include <sstream>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/fleet/output.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/launch/user_command.h"
 #include "hemiola/net/hmac.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::fleet {
 namespace {

@@ -11,8 +11,8 @@
 #include <sys/types.h>
 
 #include "hemiola/fleet/messages.h"
-#include "hemiola/launch.h"
 #include "hemiola/net/connector.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::fleet {
 

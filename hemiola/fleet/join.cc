@@ -8,11 +8,11 @@
 #include "hemiola/fleet/agent.h"
 #include "hemiola/fleet/hosts.h"
 #include "hemiola/fleet/output.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/launch.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/launch/user_command.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 namespace {

@@ -8,11 +8,11 @@
 
 #include <filesystem>
 
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/net/hmac.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
 

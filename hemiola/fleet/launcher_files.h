@@ -5,7 +5,7 @@
 
 #include "hemiola/fleet/messages.h"
 #include "hemiola/net/socket.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::fleet {
 

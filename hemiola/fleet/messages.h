@@ -12,7 +12,7 @@
 
 #include "hemiola/core/membership.h"
 #include "hemiola/launch/process_state.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola::fleet {
 

@@ -7,8 +7,8 @@
 
 #include <cerrno>
 
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
 namespace {

@@ -4,13 +4,13 @@
 
 #include <filesystem>
 
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/launch/this_process.h"
-#include "hemiola/record/page.h"
-#include "hemiola/storage/run_files.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/record/page.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::fleet {
 namespace {

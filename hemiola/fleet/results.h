@@ -9,7 +9,7 @@
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
 #include "hemiola/fleet/transfer.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
 

@@ -6,10 +6,10 @@
 #include "hemiola/core/random.h"
 #include "hemiola/fleet/launcher_files.h"
 #include "hemiola/fleet/workspace.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
 namespace {

@@ -8,11 +8,11 @@
 #include <filesystem>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/launch/this_process.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
 namespace {

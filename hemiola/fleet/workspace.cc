@@ -9,7 +9,7 @@
 
 #include "hemiola/fleet/launcher_files.h"
 #include "hemiola/fleet/results.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
 namespace {

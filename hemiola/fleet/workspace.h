@@ -7,7 +7,7 @@
 #include <set>
 
 #include "hemiola/fleet/transfer.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::fleet {
 

@@ -1,4 +1,4 @@
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -11,8 +11,8 @@
 #include <cstring>
 #include <new>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {

@@ -1,12 +1,12 @@
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 
 #include <gtest/gtest.h>
 
 #include <fstream>
 #include <numeric>
 
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/io/test_files.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -1,10 +1,10 @@
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 #include <algorithm>
 #include <array>
 #include <cstring>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

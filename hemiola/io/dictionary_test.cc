@@ -1,4 +1,4 @@
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 #include <gtest/gtest.h>
 

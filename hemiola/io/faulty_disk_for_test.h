@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola::test {
 

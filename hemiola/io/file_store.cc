@@ -1,4 +1,4 @@
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/io/file_store.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -13,7 +13,7 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
 namespace {

@@ -1,12 +1,12 @@
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/io/file_store.h"
 
 #include <gtest/gtest.h>
 
 #include <cerrno>
 
 #include "hemiola/io/faulty_disk_for_test.h"
-#include "hemiola/io/publish.h"
 #include "hemiola/io/test_files.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 namespace {

@@ -1,8 +1,8 @@
-#include "hemiola/io/page_sums.h"
+#include "hemiola/unstable/io/page_sums.h"
 
 #include <algorithm>
 
-#include "hemiola/core/hash.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola {
 

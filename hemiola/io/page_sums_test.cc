@@ -1,4 +1,4 @@
-#include "hemiola/io/page_sums.h"
+#include "hemiola/unstable/io/page_sums.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/io/publish.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -1,4 +1,4 @@
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/io/publish.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "hemiola/io/safetensors.h"
+#include "hemiola/unstable/io/safetensors.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -13,9 +13,9 @@
 #include <cstring>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 namespace {

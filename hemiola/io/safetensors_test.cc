@@ -1,4 +1,4 @@
-#include "hemiola/io/safetensors.h"
+#include "hemiola/unstable/io/safetensors.h"
 
 #include <gtest/gtest.h>
 

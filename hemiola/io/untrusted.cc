@@ -1,4 +1,4 @@
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -8,9 +8,9 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 namespace {

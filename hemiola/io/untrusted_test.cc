@@ -1,4 +1,4 @@
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // The vectorised random number kernels. Multiplications and additions are not fused
 // (-ffp-contract=off), because instruction sets would otherwise differ in the last bit.
-#include "hemiola/kernels/fill_kernels.h"
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/fill_kernels.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 
 namespace hemiola {
 namespace {

@@ -1,4 +1,4 @@
-#include "hemiola/kernels/fill.h"
+#include "hemiola/unstable/kernels/fill.h"
 
 #include <gtest/gtest.h>
 

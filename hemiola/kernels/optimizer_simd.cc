@@ -2,7 +2,7 @@
 // are not fused (-ffp-contract=off), and square roots and divisions are correctly rounded, so that
 // all instruction sets give the same bits.
 #include "hemiola/kernels/optimizer_kernels.h"
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 
 namespace hemiola {
 namespace {

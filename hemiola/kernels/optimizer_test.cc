@@ -7,7 +7,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/optimizer_kernels.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

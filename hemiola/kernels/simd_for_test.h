@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::test {
 

@@ -1,4 +1,4 @@
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 #include <cmath>
 #include <cstring>

@@ -1,6 +1,6 @@
 // The vectorised implementation of VecKernels, compiled once per instruction set.
-#include "hemiola/kernels/vec_kernels.h"
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_kernels.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 
 namespace hemiola {
 namespace {

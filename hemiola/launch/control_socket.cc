@@ -5,10 +5,10 @@
 #include <sstream>
 #include <system_error>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/run_files.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola {
 namespace {

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "hemiola/launch.h"
 #include "hemiola/net/membership/request_server.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

@@ -7,8 +7,8 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/events.h"
-#include "hemiola/launch.h"
 #include "hemiola/launch/node_place.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

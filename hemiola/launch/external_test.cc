@@ -4,8 +4,8 @@
 
 #include <functional>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cstring>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/wire.h"
 #include "hemiola/net/leave_requests.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
 namespace {

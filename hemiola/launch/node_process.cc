@@ -14,7 +14,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
 namespace {

@@ -9,11 +9,11 @@
 #include <filesystem>
 #include <system_error>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/error.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/launch.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 namespace {

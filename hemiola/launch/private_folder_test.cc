@@ -5,8 +5,8 @@
 
 #include <filesystem>
 
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/launch.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 namespace {

@@ -1,9 +1,10 @@
-// A helper of find_place() (hemiola/launch.h), which reads the variables of external launchers.
+// A helper of find_place() (hemiola/unstable/launch.h), which reads the variables of external
+// launchers.
 #pragma once
 
 #include <string>
 
-#include "hemiola/launch.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

@@ -1,7 +1,7 @@
 #include "hemiola/launch/run_identity.h"
 
 #include "hemiola/core/wire.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 

@@ -10,10 +10,10 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/io/file_store.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {

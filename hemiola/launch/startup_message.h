@@ -12,8 +12,8 @@
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
 #include "hemiola/core/memory/bytes.h"
-#include "hemiola/launch.h"
 #include "hemiola/launch/node_place.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

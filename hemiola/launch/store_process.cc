@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "hemiola/error.h"
-#include "hemiola/launch.h"
 #include "hemiola/net/membership/membership_store.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

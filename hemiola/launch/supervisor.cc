@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/launch/control_socket.h"
 #include "hemiola/launch/exit_table.h"
 #include "hemiola/launch/job_policy.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/launch/this_process.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

@@ -7,9 +7,9 @@
 #include <memory>
 #include <utility>
 
-#include "hemiola/core/text/number_text.h"
 #include "hemiola/launch/node_outcome.h"
 #include "hemiola/launch/node_process.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

@@ -10,10 +10,10 @@
 #include <filesystem>
 #include <string>
 
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/launch/local_machine.h"
 #include "hemiola/launch/node_outcome.h"
 #include "hemiola/launch/supervisor_link.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -13,10 +13,10 @@
 #include <fstream>
 #include <sstream>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/types.h"
 #include "hemiola/error.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

@@ -4,8 +4,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "hemiola/core/hash.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/launch.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

@@ -10,7 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

@@ -10,8 +10,8 @@
 #include <cstddef>
 #include <cstring>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -3,9 +3,9 @@
 #include <cerrno>
 #include <cstring>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/error.h"
 #include "hemiola/net/eviction.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/hash.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::net {
 namespace {

@@ -8,9 +8,9 @@
 #include <cstring>
 #include <limits>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/hmac.h"
 #include "hemiola/net/openssl_memory.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

@@ -1,4 +1,4 @@
-#include "hemiola/net/http_server.h"
+#include "hemiola/unstable/net/http_server.h"
 
 #include <arpa/inet.h>
 #include <fmt/core.h>
@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <vector>
 
-#include "hemiola/core/text/ascii.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/text/ascii.h"
 
 namespace hemiola::net {
 

@@ -1,4 +1,4 @@
-#include "hemiola/net/http_server.h"
+#include "hemiola/unstable/net/http_server.h"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -7,8 +7,8 @@
 #include <array>
 #include <cerrno>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

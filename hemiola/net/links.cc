@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/eviction.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -9,12 +9,12 @@
 #include <fstream>
 #include <mutex>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/environment_for_test.h"
 #include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/net/node.h"
 #include "hemiola/net/toy.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

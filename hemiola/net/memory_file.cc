@@ -9,7 +9,7 @@
 
 #include <fstream>
 
-#include "hemiola/core/hash.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::net {
 namespace {

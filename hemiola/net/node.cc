@@ -7,8 +7,8 @@
 #include <chrono>
 #include <thread>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -1,8 +1,8 @@
 // The methods of Node that may be called by threads other than its loop and its workers.
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/node.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 

@@ -8,9 +8,9 @@
 #include <latch>
 #include <mutex>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/net/toy.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

@@ -9,8 +9,8 @@
 #include <array>
 #include <cerrno>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

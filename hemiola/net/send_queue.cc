@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 

@@ -14,9 +14,9 @@
 #include <cerrno>
 #include <cstring>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/forks.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

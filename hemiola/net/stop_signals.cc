@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <mutex>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

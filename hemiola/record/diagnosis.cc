@@ -1,4 +1,4 @@
-#include "hemiola/record/diagnosis.h"
+#include "hemiola/unstable/record/diagnosis.h"
 
 #include <fmt/core.h>
 
@@ -6,8 +6,8 @@
 #include <cmath>
 #include <set>
 
-#include "hemiola/core/text/human.h"
 #include "hemiola/record/node_totals.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::record {
 namespace {

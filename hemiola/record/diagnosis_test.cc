@@ -1,6 +1,6 @@
 // Tests the diagnosis of hand-made records and its wording. tests/runs/verdicts_test.cc injects
 // each kind of bottleneck into a whole job.
-#include "hemiola/record/diagnosis.h"
+#include "hemiola/unstable/record/diagnosis.h"
 
 #include <gtest/gtest.h>
 

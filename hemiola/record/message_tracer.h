@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "hemiola/core/node_core.h"
-#include "hemiola/record/record.h"
 #include "hemiola/record/shared_clock.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::record {
 

@@ -1,8 +1,8 @@
-#include "hemiola/record/page.h"
+#include "hemiola/unstable/record/page.h"
 
-#include "hemiola/core/check.h"
 #include "hemiola/record/page_data.h"
 #include "hemiola/record/page_sources.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::record {
 namespace {

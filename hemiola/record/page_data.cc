@@ -8,8 +8,8 @@
 #include <optional>
 #include <span>
 
-#include "hemiola/record/diagnosis.h"
 #include "hemiola/record/node_totals.h"
+#include "hemiola/unstable/record/diagnosis.h"
 
 namespace hemiola::record {
 namespace {

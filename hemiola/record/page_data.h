@@ -3,7 +3,7 @@
 // never a key, because keys such as `__proto__` are special in JavaScript.
 #pragma once
 
-#include "hemiola/record/page.h"
+#include "hemiola/unstable/record/page.h"
 
 namespace hemiola::record {
 

@@ -1,4 +1,4 @@
-#include "hemiola/record/page.h"
+#include "hemiola/unstable/record/page.h"
 
 #include <gtest/gtest.h>
 

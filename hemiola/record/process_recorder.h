@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::record {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "hemiola/error.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::record {
 namespace {

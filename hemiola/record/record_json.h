@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::record {
 

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/error.h"
-#include "hemiola/record/diagnosis.h"
 #include "hemiola/record/record_for_test.h"
+#include "hemiola/unstable/record/diagnosis.h"
 
 namespace hemiola::record {
 namespace {

@@ -1,4 +1,4 @@
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::record {
 

@@ -1,5 +1,5 @@
 // hemiola::launch(): chooses the run, and lets the supervisor start its nodes.
-#include "hemiola/launch.h"
+#include "hemiola/unstable/launch.h"
 
 #include <fmt/core.h>
 

@@ -9,9 +9,9 @@
 
 #include "hemiola/core/environment_for_test.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/run.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 namespace hemiola::runtime {
 

@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "hemiola/cluster/state_machine.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/node_core.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/table/state_machine.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 

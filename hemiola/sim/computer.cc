@@ -3,7 +3,7 @@
 #include <cmath>
 #include <string>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::sim {
 

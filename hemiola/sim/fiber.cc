@@ -9,7 +9,7 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 #ifdef HEMIOLA_SANITIZE_ADDRESS
 #include <sanitizer/asan_interface.h>

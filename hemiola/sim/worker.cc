@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "hemiola/core/check.h"
 #include "hemiola/sim/world.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::sim {
 

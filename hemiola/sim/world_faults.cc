@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/sim/world.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::sim {
 

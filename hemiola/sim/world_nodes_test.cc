@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "hemiola/core/check.h"
 #include "hemiola/sim/toy_for_test.h"
 #include "hemiola/sim/world.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::sim {
 namespace {

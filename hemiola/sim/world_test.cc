@@ -5,8 +5,8 @@
 #include <set>
 #include <stdexcept>
 
-#include "hemiola/core/check.h"
 #include "hemiola/sim/toy_for_test.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::sim {
 namespace {

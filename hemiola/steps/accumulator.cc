@@ -4,9 +4,9 @@
 #include <cstring>
 #include <limits>
 
-#include "hemiola/core/memory/arena.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/steps/sum_kernels.h"
+#include "hemiola/unstable/core/memory/arena.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::steps {
 namespace {

@@ -6,8 +6,8 @@
 #include <cmath>
 
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/steps/sum_kernels.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::steps {
 namespace {

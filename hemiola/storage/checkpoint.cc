@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "hemiola/average/replicas/calls.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {

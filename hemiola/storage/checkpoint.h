@@ -25,13 +25,13 @@
 #include "hemiola/core/state_machine.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/events/summary.h"
-#include "hemiola/io/file_store.h"
 #include "hemiola/storage/background.h"
 #include "hemiola/storage/checkpoint_options.h"
-#include "hemiola/storage/manifest.h"
 #include "hemiola/storage/program_state.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/table/table_set.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

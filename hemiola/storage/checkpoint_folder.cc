@@ -1,4 +1,4 @@
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 #include <fmt/core.h>
 
@@ -7,13 +7,13 @@
 #include <filesystem>
 #include <span>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/hash.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/program_state.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

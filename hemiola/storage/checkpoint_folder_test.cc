@@ -1,4 +1,4 @@
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 #include <gtest/gtest.h>
 

@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/core/check.h"
 #include "hemiola/io/faulty_disk_for_test.h"
 #include "hemiola/storage/checkpoint.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/model_for_test.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 

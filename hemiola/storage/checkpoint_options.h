@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

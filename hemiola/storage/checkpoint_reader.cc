@@ -6,10 +6,10 @@
 #include <cstring>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {

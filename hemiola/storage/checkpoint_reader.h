@@ -12,12 +12,12 @@
 
 #include "hemiola/core/state_fields.h"
 #include "hemiola/core/types.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/program_state.h"
 #include "hemiola/storage/row_match.h"
 #include "hemiola/storage/stored_rows.h"
 #include "hemiola/table/recovery/row_source.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "hemiola/cluster/progress_log.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

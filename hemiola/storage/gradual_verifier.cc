@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "hemiola/error.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 

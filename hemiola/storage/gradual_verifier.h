@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

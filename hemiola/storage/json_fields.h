@@ -15,7 +15,7 @@
 #include <type_traits>
 #include <vector>
 
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 

@@ -1,14 +1,14 @@
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 #include <fmt/core.h>
 
 #include <set>
 
 #include "hemiola/cluster/progress_log.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/json_fields.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/safetensors.h"
 
 namespace hemiola {
 

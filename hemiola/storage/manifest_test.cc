@@ -1,4 +1,4 @@
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/model_for_test.h"
+#include "hemiola/unstable/io/safetensors.h"
 
 namespace hemiola {
 namespace {

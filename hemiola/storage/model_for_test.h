@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
-#include "hemiola/storage/model_reader.h"
 #include "hemiola/storage/model_saver.h"
 #include "hemiola/table/store/partitioning.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 namespace hemiola {
 

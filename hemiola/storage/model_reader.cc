@@ -1,15 +1,15 @@
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 #include <algorithm>
 #include <filesystem>
 #include <vector>
 
-#include "hemiola/core/text/nearest.h"
 #include "hemiola/error.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/names_file.h"
 #include "hemiola/storage/stored_rows.h"
+#include "hemiola/unstable/core/text/nearest.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {

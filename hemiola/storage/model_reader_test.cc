@@ -1,4 +1,4 @@
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 #include <gtest/gtest.h>
 

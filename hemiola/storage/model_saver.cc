@@ -7,11 +7,11 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {

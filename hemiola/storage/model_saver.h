@@ -11,11 +11,11 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/io/safetensors.h"
-#include "hemiola/storage/manifest.h"
-#include "hemiola/storage/names_file.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/table/table_set.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/manifest.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 

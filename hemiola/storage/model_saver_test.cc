@@ -5,7 +5,7 @@
 #include <set>
 
 #include "hemiola/storage/model_for_test.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 namespace hemiola {
 namespace {

@@ -1,14 +1,14 @@
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <functional>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

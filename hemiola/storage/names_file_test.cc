@@ -1,4 +1,4 @@
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 #include <gtest/gtest.h>
 

@@ -11,11 +11,11 @@
 #include <string_view>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "hemiola/core/memory/bytes.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
 #include "hemiola/storage/background.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

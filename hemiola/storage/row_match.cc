@@ -2,9 +2,9 @@
 
 #include <fmt/core.h>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/dictionary.h"
 #include "hemiola/storage/row_names.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

@@ -1,4 +1,4 @@
-#include "hemiola/storage/run_files.h"
+#include "hemiola/unstable/storage/run_files.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -8,13 +8,13 @@
 #include <filesystem>
 #include <set>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/record/page.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/record/page.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

@@ -1,12 +1,12 @@
-#include "hemiola/storage/run_files.h"
+#include "hemiola/unstable/storage/run_files.h"
 
 #include <gtest/gtest.h>
 
 #include <filesystem>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/storage/model_for_test.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

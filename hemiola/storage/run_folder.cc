@@ -1,4 +1,4 @@
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -14,13 +14,13 @@
 #include <thread>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/run_files.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/run_files.h"
 
 namespace hemiola {
 namespace {

@@ -6,12 +6,12 @@
 #include <filesystem>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/table/store/partitioning.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

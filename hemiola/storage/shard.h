@@ -13,10 +13,10 @@
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/core/state_fields.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/background.h"
-#include "hemiola/storage/manifest.h"
 #include "hemiola/table/table_set.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "hemiola/core/check.h"
 #include "hemiola/table/store/partitioning.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "hemiola/core/types.h"
-#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/key_runs.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

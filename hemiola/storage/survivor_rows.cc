@@ -7,11 +7,11 @@
 #include <map>
 
 #include "hemiola/cluster/progress_log.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/names_file.h"
 #include "hemiola/storage/shard.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/storage/manifest.h"
 #include "hemiola/table/table_set.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

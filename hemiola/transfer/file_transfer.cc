@@ -9,7 +9,7 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "hemiola/io/publish.h"
 #include "hemiola/transfer/calls.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/file_exchange.h"
 #include "hemiola/transfer/file_transfer.h"
+#include "hemiola/unstable/file_exchange.h"
 
 namespace hemiola {
 

@@ -9,8 +9,8 @@
 #include <system_error>
 #include <vector>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 

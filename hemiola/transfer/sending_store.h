@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "hemiola/core/membership.h"
-#include "hemiola/io/file_store.h"
 #include "hemiola/transfer/file_transfer.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 

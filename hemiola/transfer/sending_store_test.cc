@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

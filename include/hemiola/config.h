@@ -11,7 +11,7 @@
 
 #include "hemiola/engine_settings.h"
 #include "hemiola/events.h"
-#include "hemiola/launch.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 

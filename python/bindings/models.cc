@@ -7,7 +7,7 @@
 #include "data/detection/format_detection.h"
 #include "data/files/thread_runner.h"
 #include "data/graphs/triples.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/storage/run_folder.h"
 #include "job/file_job.h"
 #include "models/exported.h"
 #include "models/predictor.h"

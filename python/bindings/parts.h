@@ -9,7 +9,7 @@
 
 #include <string_view>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

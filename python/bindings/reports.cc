@@ -1,7 +1,7 @@
 // What Python needs to show a run: the queue of its events, and the page of its report.
-#include "hemiola/record/page.h"
-#include "hemiola/storage/run_files.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/record/page.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
 #include "python/bindings/event_queue.h"
 #include "python/bindings/parts.h"
 

@@ -5,8 +5,8 @@
 
 #include <cstdio>
 
-#include "hemiola/core/hash.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/storage/manifest.h"
 #include "python/bindings/worker.h"
 
 namespace hemiola {

@@ -8,10 +8,10 @@
 #include <cstring>
 #include <mutex>
 
-#include "hemiola/io/safetensors.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/model_reader.h"
 #include "hemiola/table/store/partitioning.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/model_reader.h"
 #include "python/bindings/worker.h"
 
 namespace hemiola {

@@ -12,9 +12,9 @@
 #include <deque>
 #include <utility>
 
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "python/bindings/worker.h"
 
 namespace hemiola {

@@ -4,7 +4,7 @@
 #include <atomic>
 #include <stop_token>
 
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 #include "job/catalogue.h"
 #include "job/job_text.h"
 #include "python/bindings/parts.h"

@@ -6,7 +6,7 @@
 #include <cmath>
 
 #include "hemiola/codec/codec.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 #include "tests/averaging/average_troubles.h"
 
 namespace hemiola::averaging {

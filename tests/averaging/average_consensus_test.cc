@@ -3,7 +3,7 @@
 
 #include <cmath>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 #include "tests/averaging/average_rounds.h"
 
 namespace hemiola::averaging {

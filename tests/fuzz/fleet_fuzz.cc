@@ -5,10 +5,10 @@
 
 #include "hemiola/fleet/relay_stream.h"
 #include "hemiola/fleet/roster.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace {
 

@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <cstring>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/framing.h"
 #include "hemiola/net/handshake.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace {
 

@@ -8,14 +8,14 @@
 #include <vector>
 
 #include "hemiola/cluster/messages.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/finite.h"
-#include "hemiola/record/diagnosis.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/frames.h"
 #include "hemiola/table/node_table.h"
 #include "hemiola/table/state_machine.h"
 #include "hemiola/transfer/calls.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/record/diagnosis.h"
 
 namespace {
 

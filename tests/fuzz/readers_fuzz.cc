@@ -17,10 +17,10 @@
 #include "data/tabular/libsvm.h"
 #include "data/text/text.h"
 #include "data/text/word_eval.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/json.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/json.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace {
 

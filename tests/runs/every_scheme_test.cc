@@ -12,7 +12,7 @@
 #include "hemiola/config/sync.h"
 #include "hemiola/core/random.h"
 #include "hemiola/events/summary.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 #include "job/job_text.h"
 #include "tests/runs/small_jobs.h"
 

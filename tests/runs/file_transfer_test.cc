@@ -8,12 +8,12 @@
 
 #include <thread>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/net/toy.h"
 #include "hemiola/sim/toy_for_test.h"
 #include "hemiola/transfer/state_machine.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "data/graphs/triples.h"
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/kge/kge.h"
 
 namespace hemiola {

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/sim/world.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 #include "job/job_text.h"
 #include "trainer/trainer.h"
 

@@ -6,9 +6,9 @@
 #include <fstream>
 #include <numeric>
 
-#include "hemiola/io/untrusted.h"
-#include "hemiola/record/diagnosis.h"
 #include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/record/diagnosis.h"
 
 namespace hemiola::runtime {
 namespace {

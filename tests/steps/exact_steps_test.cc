@@ -7,7 +7,7 @@
 #include <list>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 #include "tests/steps/training.h"
 #include "tests/support/seeds.h"
 

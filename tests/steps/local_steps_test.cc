@@ -7,7 +7,7 @@
 #include <list>
 #include <set>
 
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 #include "tests/steps/training.h"
 
 namespace hemiola::test {

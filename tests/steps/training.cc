@@ -8,8 +8,8 @@
 #include <cmath>
 #include <cstring>
 
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/hash.h"
 #include "tests/steps/simulated_device.h"
 
 namespace hemiola::test {

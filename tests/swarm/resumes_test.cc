@@ -9,7 +9,7 @@
 #include <filesystem>
 
 #include "hemiola/runtime/programs_for_test.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 #include "tests/support/seeds.h"
 #include "tests/swarm/resume_script.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "tests/tables/numbered_rows.h"
 
 namespace hemiola::storm {

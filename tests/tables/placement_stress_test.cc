@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "bench/support/processes.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "tests/support/seeds.h"
 #include "tests/tables/placement_storm.h"
 

@@ -7,8 +7,8 @@
 #include <set>
 
 #include "hemiola/core/backup_ranks.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/table/store/partitioning.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "tests/tables/numbered_rows.h"
 
 namespace hemiola::survival {

@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <sstream>
 
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

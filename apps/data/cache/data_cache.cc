@@ -16,15 +16,15 @@
 #include <span>
 
 #include "data/cache/cache_lock.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/json.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/page_sums.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/json.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/page_sums.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

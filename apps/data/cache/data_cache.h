@@ -14,7 +14,7 @@
 
 #include "data/files/lines.h"
 #include "data/options.h"
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 
 namespace hemiola {
 

@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <fstream>
 
-#include "hemiola/io/dictionary.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/dictionary.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -9,9 +9,9 @@
 
 #include "data/cache/cache_lock.h"
 #include "data/files/source.h"
-#include "hemiola/core/hash.h"
-#include "hemiola/core/text/json.h"
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/core/text/json.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "data/cache/data_cache.h"
 #include "data/options.h"
-#include "hemiola/file_exchange.h"
+#include "hemiola/unstable/file_exchange.h"
 
 namespace hemiola {
 

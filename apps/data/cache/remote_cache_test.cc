@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -17,7 +17,7 @@
 #include "data/ratings/ids.h"
 #include "data/ratings/ratings.h"
 #include "data/tabular/table_plan.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -7,11 +7,11 @@
 
 #include "data/files/cells.h"
 #include "data/files/number.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/ascii.h"
-#include "hemiola/core/text/nearest.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/ascii.h"
+#include "hemiola/unstable/core/text/nearest.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 namespace {

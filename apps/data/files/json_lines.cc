@@ -8,7 +8,7 @@
 
 #include "data/files/columns.h"
 #include "data/files/records.h"
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 namespace {

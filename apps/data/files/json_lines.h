@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "data/files/source.h"
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola {
 

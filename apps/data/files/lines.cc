@@ -6,8 +6,8 @@
 #include <cstring>
 
 #include "data/files/json_lines.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola {
 namespace {

@@ -15,7 +15,7 @@
 #include "data/files/gaps.h"
 #include "data/files/records.h"
 #include "data/files/source.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola {
 

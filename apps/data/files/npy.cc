@@ -5,7 +5,7 @@
 #include <bit>
 #include <utility>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

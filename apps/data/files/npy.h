@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 

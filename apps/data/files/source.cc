@@ -16,8 +16,8 @@
 #include <system_error>
 #include <vector>
 
-#include "hemiola/core/text/ascii.h"
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/ascii.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

@@ -3,7 +3,7 @@
 #include <filesystem>
 
 #include "data/images/idx.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

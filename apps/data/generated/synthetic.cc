@@ -6,9 +6,9 @@
 #include <cmath>
 
 #include "data/generated/zipf.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/fill.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/fill.h"
 
 namespace hemiola {
 namespace {

@@ -9,7 +9,7 @@
 #include "data/files/lines.h"
 #include "data/ratings/ratings.h"
 #include "data/tabular/libsvm.h"
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

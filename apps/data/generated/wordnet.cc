@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "data/generated/wordnet_files.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 namespace {

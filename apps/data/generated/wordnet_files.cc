@@ -7,8 +7,8 @@
 #include <unordered_map>
 
 #include "data/files/lines.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/ascii.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/ascii.h"
 
 namespace hemiola {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "data/ratings/ratings.h"
 #include "data/tabular/libsvm.h"
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 

@@ -5,7 +5,7 @@
 
 #include "data/hold_out.h"
 #include "data/order.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "data/files/columns.h"
 #include "data/files/lines.h"
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include "data/files/source.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -6,8 +6,8 @@
 #include <array>
 
 #include "data/files/source.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 namespace {

@@ -9,8 +9,8 @@
 #include "data/hold_out.h"
 #include "data/images/cifar.h"
 #include "data/images/idx.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {

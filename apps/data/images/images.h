@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 
 namespace hemiola {
 

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "data/order.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 

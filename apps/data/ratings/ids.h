@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

@@ -1,7 +1,7 @@
 #include "data/ratings/keep_names.h"
 
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

@@ -6,7 +6,7 @@
 
 #include "data/hold_out.h"
 #include "data/ratings/ratings_part.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

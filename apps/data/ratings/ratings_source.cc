@@ -11,9 +11,9 @@
 #include "data/hold_out.h"
 #include "data/memory_data.h"
 #include "data/ratings/keep_names.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

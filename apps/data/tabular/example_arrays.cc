@@ -6,8 +6,8 @@
 #include <cmath>
 
 #include "data/hold_out.h"
-#include "hemiola/core/check.h"
-#include "hemiola/io/safetensors.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/safetensors.h"
 
 namespace hemiola {
 namespace {

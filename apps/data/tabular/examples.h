@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "data/tabular/libsvm.h"
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

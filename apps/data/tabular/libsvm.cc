@@ -8,8 +8,8 @@
 
 #include "data/files/number.h"
 #include "data/hold_out.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

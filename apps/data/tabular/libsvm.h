@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "data/files/lines.h"
-#include "hemiola/core/text/settings.h"
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/core/text/settings.h"
+#include "hemiola/unstable/io/big_array.h"
 
 namespace hemiola {
 

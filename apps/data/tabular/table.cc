@@ -11,10 +11,10 @@
 
 #include "data/hold_out.h"
 #include "data/tabular/table_part.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/ascii.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/ascii.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

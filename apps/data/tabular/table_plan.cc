@@ -11,8 +11,8 @@
 #include <unordered_set>
 
 #include "data/files/lines.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

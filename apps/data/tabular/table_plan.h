@@ -15,7 +15,7 @@
 #include "data/files/columns.h"
 #include "data/tabular/examples.h"
 #include "data/tabular/table_files.h"
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

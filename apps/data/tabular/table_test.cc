@@ -5,8 +5,8 @@
 #include <cmath>
 
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/number_text.h"
 #include "hemiola/io/test_files.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

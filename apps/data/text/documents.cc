@@ -9,7 +9,7 @@
 
 #include "data/hold_out.h"
 #include "data/text/text.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "data/files/lines.h"
 #include "data/options.h"
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

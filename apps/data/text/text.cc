@@ -6,8 +6,8 @@
 #include <numeric>
 
 #include "data/hold_out.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/ascii.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/ascii.h"
 
 namespace hemiola {
 namespace {

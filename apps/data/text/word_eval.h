@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/dictionary.h"
+#include "hemiola/unstable/io/dictionary.h"
 
 namespace hemiola {
 

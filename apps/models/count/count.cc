@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

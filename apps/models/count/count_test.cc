@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
 namespace hemiola {
 namespace {

@@ -1,5 +1,5 @@
 // Declares the settings of model.kind = "count" and creates its task.
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 #include "models/count/count.h"
 #include "models/descent.h"
 #include "models/list.h"

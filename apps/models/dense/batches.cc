@@ -4,9 +4,9 @@
 #include <array>
 #include <cmath>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <cmath>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/dense/net.h"
 #include "models/divergence.h"
 

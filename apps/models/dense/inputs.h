@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 
 namespace hemiola {
 

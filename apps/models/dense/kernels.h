@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "hemiola/kernels/row_places.h"
+#include "hemiola/unstable/kernels/row_places.h"
 
 namespace hemiola {
 

@@ -5,9 +5,9 @@
 #include <cmath>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/simd_for_test.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola {
 namespace {

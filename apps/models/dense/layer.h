@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/unstable/core/memory/arena.h"
 #include "models/dense/kernels.h"
 #include "models/dense/shape.h"
 

@@ -9,8 +9,8 @@
 #include <functional>
 
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/fill.h"
 #include "hemiola/kernels/simd_for_test.h"
+#include "hemiola/unstable/kernels/fill.h"
 
 namespace hemiola {
 namespace {

@@ -5,8 +5,8 @@
 #include <barrier>
 #include <thread>
 
-#include "hemiola/core/local_parameters.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/dense/batches.h"
 
 namespace hemiola {

@@ -7,8 +7,8 @@
 
 #include "data/images/images.h"
 #include "data/tabular/table.h"
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/dense/net.h"
 #include "models/dense/table.h"
 #include "models/predictor.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "data/tabular/libsvm.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 #include "models/dense/dense.h"
 #include "models/scores.h"
 

@@ -3,7 +3,7 @@
 // Matrix products follow Goto, van de Geijn: Anatomy of High-Performance Matrix Multiplication
 // (2008). The right factor is packed into panels, and tiles of the result are kept in registers.
 // The left factor is read value by value, so it needs no packing even if its values are scattered.
-#include "hemiola/kernels/simd_product.h"
+#include "hemiola/unstable/kernels/simd_product.h"
 #include "models/dense/kernels.h"
 
 namespace hemiola {

@@ -4,9 +4,9 @@
 
 #include <cmath>
 
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/temp_folder.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

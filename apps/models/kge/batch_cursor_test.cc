@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
 namespace hemiola {
 namespace {

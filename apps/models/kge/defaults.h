@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/core/text/settings.h"
 #include "models/kge/kge.h"
 
 namespace hemiola {

@@ -8,9 +8,9 @@
 #include <map>
 #include <numeric>
 
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/simd_for_test.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/kge/own_negatives.h"
 #include "models/kge/shared.h"
 

@@ -6,7 +6,7 @@
 // instructions that the machine lacks.
 #pragma once
 
-#include "hemiola/kernels/row_places.h"
+#include "hemiola/unstable/kernels/row_places.h"
 
 namespace hemiola {
 

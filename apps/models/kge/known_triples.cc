@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "hemiola/io/untrusted.h"
+#include "hemiola/unstable/io/untrusted.h"
 #include "models/predictor.h"
 
 namespace hemiola {

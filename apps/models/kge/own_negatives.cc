@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/fill.h"
+#include "hemiola/unstable/kernels/fill.h"
 
 namespace hemiola {
 

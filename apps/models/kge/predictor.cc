@@ -4,8 +4,8 @@
 #include <array>
 
 #include "data/graphs/triples.h"
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/kge/known_triples.h"
 #include "models/kge/questions.h"
 #include "models/kge/saved.h"

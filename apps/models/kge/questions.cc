@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
 #include "hemiola/core/metric.h"
 #include "hemiola/core/parameters.h"
+#include "hemiola/unstable/core/memory/arena.h"
 #include "models/kge/questions.h"
 #include "models/kge/rows.h"
 

@@ -6,9 +6,9 @@
 #include <limits>
 #include <set>
 
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

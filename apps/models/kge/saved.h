@@ -2,7 +2,7 @@
 #pragma once
 
 #include "data/graphs/triples.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 #include "models/kge/shape.h"
 #include "models/row_labels.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <limits>
 
-#include "hemiola/core/local_parameters.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/kge/known_triples.h"
 #include "models/kge/rank.h"
 #include "models/kge/saved.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "data/options.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 #include "models/kge/kge.h"
 #include "models/scores.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/fill.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/fill.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -2,7 +2,7 @@
 // Scores and gradients are then matrix products, and each row is updated once in a batch.
 #pragma once
 
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/unstable/core/memory/arena.h"
 #include "models/kge/batch.h"
 
 namespace hemiola {

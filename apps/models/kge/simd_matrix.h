@@ -2,7 +2,7 @@
 // contracts.
 #pragma once
 
-#include "hemiola/kernels/simd_product.h"
+#include "hemiola/unstable/kernels/simd_product.h"
 #include "models/kge/kernels.h"
 
 namespace hemiola {

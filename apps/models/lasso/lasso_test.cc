@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/lasso/examples_for_test.h"
 
 namespace hemiola {

@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 #include "models/descent.h"
 #include "models/lasso/lasso.h"
 #include "models/linear/scores.h"

@@ -4,7 +4,7 @@
 #include <bit>
 #include <cmath>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/lda/shares.h"
 
 namespace hemiola {

@@ -1,5 +1,5 @@
 // model.kind = "lda": its settings and its data.
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 #include "models/descent.h"
 #include "models/lda/lda.h"
 #include "models/lda/predictor.h"

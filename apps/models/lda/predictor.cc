@@ -6,7 +6,7 @@
 #include <numeric>
 
 #include "data/text/documents.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/text/number_text.h"
 #include "models/lda/shares.h"
 
 namespace hemiola {

@@ -1,7 +1,7 @@
 // The SIMD implementations of the Gibbs sampling kernels. draw() needs no branch for each entry:
 // each lane of a register computes the running sums of its own entries' masses, and the random
 // number chooses first a lane and then an entry among that lane's running sums.
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 #include "models/lda/kernels.h"
 
 namespace hemiola {

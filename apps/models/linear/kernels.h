@@ -2,7 +2,7 @@
 // functions, because it is compiled for several instruction sets (kernels/vec_kernels.h).
 #pragma once
 
-#include "hemiola/kernels/row_places.h"
+#include "hemiola/unstable/kernels/row_places.h"
 
 namespace hemiola {
 

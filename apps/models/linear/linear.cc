@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/divergence.h"
 #include "models/linear/feature_redundancy.h"
 #include "models/linear/pass.h"

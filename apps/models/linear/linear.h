@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 #include "models/linear/blocks.h"
 #include "models/linear/fetch.h"
 #include "models/linear/options.h"

@@ -7,9 +7,9 @@
 #include <set>
 #include <thread>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/summed_for_test.h"
 
 namespace hemiola {

@@ -1,9 +1,9 @@
 // model.kind = "linear": its settings and its data.
 #include <array>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/number_text.h"
 #include "models/descent.h"
 #include "models/linear/linear.h"
 #include "models/linear/softmax.h"

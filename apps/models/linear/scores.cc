@@ -7,8 +7,8 @@
 #include <limits>
 
 #include "data/tabular/table.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/linear/quality.h"
 #include "models/linear/softmax.h"
 #include "models/predictor.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "data/tabular/libsvm.h"
-#include "hemiola/storage/model_reader.h"
+#include "hemiola/unstable/storage/model_reader.h"
 #include "models/linear/linear.h"
 #include "models/scores.h"
 

@@ -8,7 +8,7 @@
 //
 // and with AdaGrad r = rate / sqrt(sum of g^2). So the L1 penalty makes weights exactly 0, and no
 // L2 penalty, however large, makes a weight overshoot.
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 #include "models/linear/kernels.h"
 
 namespace hemiola {

@@ -6,8 +6,8 @@
 #include <sstream>
 
 #include "data/tabular/examples.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

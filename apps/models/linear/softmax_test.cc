@@ -4,8 +4,8 @@
 
 #include <cmath>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
 namespace hemiola {
 namespace {

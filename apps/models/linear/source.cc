@@ -9,8 +9,8 @@
 
 #include "data/memory_data.h"
 #include "data/tabular/table.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
 #include "models/linear/scores.h"
 
 namespace hemiola {

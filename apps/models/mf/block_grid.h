@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <span>
 
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 #include "models/mf/kernels.h"
 
 namespace hemiola {

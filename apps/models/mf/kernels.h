@@ -2,7 +2,7 @@
 // inline functions (kernels/vec_kernels.h says why).
 #pragma once
 
-#include "hemiola/kernels/row_places.h"
+#include "hemiola/unstable/kernels/row_places.h"
 
 namespace hemiola {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/divergence.h"
 #include "models/user_items.h"
 

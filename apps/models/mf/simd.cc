@@ -5,7 +5,7 @@
 // section 3.1. With p, q the rows, e the error and l the weight of the penalty, the squared
 // gradient is |e q - l p|^2 = e^2 q.q - 2 e l p.q + l^2 p.p, so one sweep over both rows computes
 // the three dot products that a step needs, and a second sweep updates the rows.
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 #include "models/mf/kernels.h"
 
 namespace hemiola {

@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/ranking/kernels.h"
 
 namespace hemiola {

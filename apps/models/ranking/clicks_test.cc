@@ -4,7 +4,7 @@
 
 #include <cmath>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -9,13 +9,13 @@
 #include <utility>
 
 #include "data/ratings/ratings_source.h"
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/number_text.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/io/safetensors.h"
-#include "hemiola/kernels/vec.h"
-#include "hemiola/storage/names_file.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/safetensors.h"
+#include "hemiola/unstable/kernels/vec.h"
+#include "hemiola/unstable/storage/names_file.h"
 #include "models/ranking/least_squares.h"
 #include "models/user_items.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/ranking/kernels.h"
 
 namespace hemiola {

@@ -4,9 +4,9 @@
 
 #include "data/hold_out.h"
 #include "data/ratings/ratings_source.h"
-#include "hemiola/core/local_parameters.h"
-#include "hemiola/core/text/human.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/core/text/number_text.h"
 #include "models/descent.h"
 #include "models/list.h"
 #include "models/ranking/als.h"

@@ -6,9 +6,9 @@
 #include <cmath>
 #include <limits>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/memory/arena.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/memory/arena.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/ranking/kernels.h"
 #include "models/shuffled_order.h"
 #include "models/user_items.h"

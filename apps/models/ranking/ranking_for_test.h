@@ -6,7 +6,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "hemiola/core/local_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 #include "models/ranking/als.h"
 
 namespace hemiola {

@@ -5,8 +5,8 @@
 #include <cmath>
 #include <numeric>
 
-#include "hemiola/core/check.h"
 #include "hemiola/io/test_files.h"
+#include "hemiola/unstable/core/check.h"
 #include "models/ranking/ranking_for_test.h"
 
 namespace hemiola {

@@ -1,5 +1,5 @@
 // The kernels of ranking.
-#include "hemiola/kernels/simd_product.h"
+#include "hemiola/unstable/kernels/simd_product.h"
 #include "models/ranking/kernels.h"
 
 namespace hemiola {

@@ -5,9 +5,9 @@
 #include <cmath>
 #include <map>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
 namespace hemiola {
 namespace {

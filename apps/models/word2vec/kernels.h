@@ -2,7 +2,7 @@
 // and y an output row. This header must not define inline functions (kernels/vec_kernels.h).
 #pragma once
 
-#include "hemiola/kernels/row_places.h"
+#include "hemiola/unstable/kernels/row_places.h"
 
 namespace hemiola {
 

@@ -4,7 +4,7 @@
 #include "data/ratings/keep_names.h"
 #include "data/text/text.h"
 #include "data/text/word_eval.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 #include "models/descent.h"
 #include "models/list.h"
 #include "models/word2vec/kernels.h"

@@ -3,7 +3,7 @@
 // An input row x is trained against all output rows y_j of its group at once. The kernel first
 // computes all products x.y_j, and then all gains (see kernels.h) in the lanes of a register. One
 // more sweep over the columns updates x and each y_j, so each row is read twice and written once.
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 #include "models/word2vec/kernels.h"
 
 namespace hemiola {

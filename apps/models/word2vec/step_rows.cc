@@ -1,6 +1,6 @@
 #include "models/word2vec/step_rows.h"
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -5,9 +5,9 @@
 #include <span>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
 #include "hemiola/core/parameters.h"
-#include "hemiola/kernels/row_places.h"
+#include "hemiola/unstable/core/memory/arena.h"
+#include "hemiola/unstable/kernels/row_places.h"
 
 namespace hemiola {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

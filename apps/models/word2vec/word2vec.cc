@@ -6,8 +6,8 @@
 #include <cmath>
 #include <string>
 
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/divergence.h"
 #include "models/word2vec/pass.h"
 

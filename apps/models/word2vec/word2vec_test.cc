@@ -10,9 +10,9 @@
 #include <string>
 #include <thread>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/local_parameters.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/local_parameters.h"
+#include "hemiola/unstable/kernels/vec.h"
 #include "models/word2vec/step_rows.h"
 
 namespace hemiola {

@@ -4,8 +4,8 @@
 #include <cmath>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

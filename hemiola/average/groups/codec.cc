@@ -4,8 +4,8 @@
 #include <string>
 
 #include "hemiola/average/replicas/messages.h"
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

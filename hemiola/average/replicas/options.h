@@ -14,7 +14,7 @@
 #include "hemiola/codec/codec.h"
 #include "hemiola/core/merge_plan.h"
 #include "hemiola/core/table_spec.h"
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "hemiola/average/schemes/merge_rule.h"
-#include "hemiola/core/check.h"
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

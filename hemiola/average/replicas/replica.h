@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "hemiola/average/replicas/options.h"
-#include "hemiola/core/memory/arena.h"
 #include "hemiola/core/place.h"
 #include "hemiola/core/table_spec.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola {
 

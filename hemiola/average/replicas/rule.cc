@@ -5,8 +5,8 @@
 #include <array>
 #include <vector>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

@@ -10,8 +10,8 @@
 #include "hemiola/average/schemes/mean_rounds.h"
 #include "hemiola/average/schemes/merging.h"
 #include "hemiola/average/schemes/neighbour_rounds.h"
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

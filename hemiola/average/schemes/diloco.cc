@@ -6,7 +6,7 @@
 #include <cmath>
 #include <utility>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "hemiola/average/graphs/topology.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "hemiola/core/finite.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

@@ -7,7 +7,7 @@
 
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/average/replicas/messages.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

@@ -5,7 +5,7 @@
 
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/state_machine.h"
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

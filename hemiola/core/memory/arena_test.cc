@@ -1,4 +1,4 @@
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 #include <gtest/gtest.h>
 

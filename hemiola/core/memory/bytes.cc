@@ -4,7 +4,7 @@
 #include <bit>
 #include <deque>
 
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola {
 namespace {

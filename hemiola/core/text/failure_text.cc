@@ -1,4 +1,4 @@
-#include "hemiola/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 #include <cerrno>
 #include <new>

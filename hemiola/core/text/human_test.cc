@@ -1,4 +1,4 @@
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/text/human.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 
 #include <algorithm>
 #include <charconv>
 #include <cmath>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -1,4 +1,4 @@
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>
@@ -6,8 +6,8 @@
 #include <cstdlib>
 #include <limits>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

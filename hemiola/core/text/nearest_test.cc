@@ -1,4 +1,4 @@
-#include "hemiola/core/text/nearest.h"
+#include "hemiola/unstable/core/text/nearest.h"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 #include <algorithm>
 #include <cmath>
 #include <type_traits>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/number_text.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {

@@ -1,8 +1,8 @@
-#include "hemiola/core/text/settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/membership/etcd_access.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 

@@ -8,10 +8,10 @@
 #include <memory>
 #include <sstream>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/openssl_memory.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <string_view>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/membership/curl.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/text/json.h"
 #include "hemiola/net/membership/etcd_access.h"
 #include "hemiola/net/membership/shared_key.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola::net {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/membership/curl.h"
 #include "hemiola/net/membership/etcd_client.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

@@ -8,10 +8,10 @@
 #include <thread>
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/net/membership/etcd_key.h"
 #include "hemiola/net/membership/folder_key.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

@@ -13,10 +13,10 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/core/text/number_text.h"
 #include "hemiola/error.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -6,8 +6,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 

@@ -5,9 +5,9 @@
 
 #include <span>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/hmac.h"
 #include "hemiola/net/openssl_memory.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {
 namespace {

@@ -19,10 +19,10 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/membership/membership_server.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 
-#include "hemiola/core/check.h"
 #include "hemiola/runtime/steps/state_note.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "hemiola/runtime/steps/state_note.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/survivor_rows.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
 namespace {

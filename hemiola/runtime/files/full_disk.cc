@@ -6,7 +6,7 @@
 
 #include "hemiola/cluster/log_text.h"
 #include "hemiola/runtime/files/run_report.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
 namespace {

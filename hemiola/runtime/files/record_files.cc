@@ -8,14 +8,14 @@
 #include <utility>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/file_store.h"
 #include "hemiola/launch/this_process.h"
-#include "hemiola/record/diagnosis.h"
-#include "hemiola/record/page.h"
 #include "hemiola/record/record_json.h"
 #include "hemiola/runtime/files/run_report.h"
-#include "hemiola/storage/run_files.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/record/diagnosis.h"
+#include "hemiola/unstable/record/page.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::runtime {
 namespace {

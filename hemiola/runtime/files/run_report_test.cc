@@ -4,11 +4,11 @@
 
 #include <deque>
 
-#include "hemiola/io/untrusted.h"
-#include "hemiola/record/record.h"
 #include "hemiola/runtime/node/simulated_node_for_test.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/sim/world.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "hemiola/runtime/programs_for_test.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
 namespace {

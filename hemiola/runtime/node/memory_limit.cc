@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/text/human.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::runtime {
 namespace {

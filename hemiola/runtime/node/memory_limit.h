@@ -16,7 +16,7 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/core/table_spec.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola::runtime {
 

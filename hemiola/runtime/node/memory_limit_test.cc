@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 namespace {

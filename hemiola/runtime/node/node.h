@@ -25,8 +25,8 @@
 #include "hemiola/runtime/node/node_state.h"
 #include "hemiola/runtime/worker.h"
 #include "hemiola/storage/model_saver.h"
-#include "hemiola/storage/run_folder.h"
 #include "hemiola/transfer/sending_store.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::runtime {
 

@@ -9,10 +9,7 @@
 
 #include "hemiola/core/backup_ranks.h"
 #include "hemiola/core/exit_status.h"
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
-#include "hemiola/core/text/failure_text.h"
-#include "hemiola/launch.h"
 #include "hemiola/launch/external.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/launch/supervisor_link.h"
@@ -30,6 +27,9 @@
 #include "hemiola/runtime/node/watched_cluster.h"
 #include "hemiola/transfer/node_file_exchange.h"
 #include "hemiola/transfer/state_machine.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -4,12 +4,12 @@
 
 #include <filesystem>
 
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/files/checkpoint_restore.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/run_files.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/run_files.h"
 
 namespace hemiola::runtime {
 namespace {

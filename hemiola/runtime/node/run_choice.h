@@ -6,7 +6,7 @@
 #include <string>
 
 #include "hemiola/runtime/node/node_setup.h"
-#include "hemiola/storage/run_folder.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::runtime {
 

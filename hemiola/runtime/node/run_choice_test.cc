@@ -4,11 +4,11 @@
 
 #include <filesystem>
 
-#include "hemiola/core/check.h"
-#include "hemiola/core/hash.h"
-#include "hemiola/io/temp_folder.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/run.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -6,11 +6,11 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/core/check.h"
-#include "hemiola/io/publish.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/node/run_choice.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
-#include "hemiola/launch.h"
 #include "hemiola/transfer/file_transfer.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::runtime {
 

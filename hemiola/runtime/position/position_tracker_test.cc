@@ -5,7 +5,7 @@
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/runtime/position/position.h"
 #include "hemiola/runtime/programs_for_test.h"
-#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/finite.h"
-#include "hemiola/core/local_parameters.h"
 #include "hemiola/runtime/rows/table_parameters.h"
+#include "hemiola/unstable/core/local_parameters.h"
 
 namespace hemiola::runtime {
 namespace {

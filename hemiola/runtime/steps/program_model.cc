@@ -5,10 +5,10 @@
 #include <cmath>
 #include <utility>
 
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/runtime/steps/state_note.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::runtime {
 

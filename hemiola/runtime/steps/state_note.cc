@@ -1,8 +1,8 @@
 #include "hemiola/runtime/steps/state_note.h"
 
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::runtime {
 

@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "hemiola/average/graphs/topology.h"
-#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/storage/program_state.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/core/text/failure_text.h"
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/node/memory_limit.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::runtime {
 

@@ -7,7 +7,7 @@
 #include <iterator>
 #include <utility>
 
-#include "hemiola/core/hash.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "hemiola/core/check.h"
 #include "hemiola/runtime/worker/generation.h"
 #include "hemiola/sim/fiber.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

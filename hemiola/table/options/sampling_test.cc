@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
 #include "hemiola/table/table_set.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola::table {
 

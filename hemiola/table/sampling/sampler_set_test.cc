@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
 #include "hemiola/table/client.h"
 #include "hemiola/table/sampling/sampler_for_test.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 namespace {

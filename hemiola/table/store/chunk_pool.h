@@ -6,7 +6,7 @@
 #include <map>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola::table {
 

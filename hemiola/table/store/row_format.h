@@ -13,8 +13,8 @@
 
 #include "hemiola/codec/row_coding.h"
 #include "hemiola/kernels/optimizer.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/table/options/options.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::table {
 

@@ -4,8 +4,8 @@
 #include <bit>
 #include <mutex>
 
-#include "hemiola/kernels/vec.h"
 #include "hemiola/table/store/key_index.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::table {
 namespace {

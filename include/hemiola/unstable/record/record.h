@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "hemiola/core/metric.h"
-#include "hemiola/core/text/json.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola::record {
 

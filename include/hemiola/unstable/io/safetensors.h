@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/io/publish.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {
 

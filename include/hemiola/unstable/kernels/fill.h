@@ -2,8 +2,8 @@
 // counter-based, so that every node can compute any initial row without communication.
 #pragma once
 
-#include "hemiola/kernels/fill_kernels.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/unstable/kernels/fill_kernels.h"
+#include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/io/big_array.h"
+#include "hemiola/unstable/io/big_array.h"
 
 namespace hemiola {
 

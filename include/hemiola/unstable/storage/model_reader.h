@@ -11,9 +11,9 @@
 #include <string>
 #include <string_view>
 
-#include "hemiola/core/memory/arena.h"
-#include "hemiola/io/dictionary.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/core/memory/arena.h"
+#include "hemiola/unstable/io/dictionary.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

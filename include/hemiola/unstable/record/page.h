@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::record {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "hemiola/io/file_store.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/dictionary.h"
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/publish.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/io/dictionary.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

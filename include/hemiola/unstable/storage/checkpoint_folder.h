@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/io/file_store.h"
-#include "hemiola/storage/manifest.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 

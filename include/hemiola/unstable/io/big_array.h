@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/io/file_store.h"
-#include "hemiola/io/page_sums.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/page_sums.h"
 
 namespace hemiola {
 

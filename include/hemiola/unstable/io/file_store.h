@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/record/record.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola::record {
 

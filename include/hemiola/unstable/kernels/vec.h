@@ -3,8 +3,8 @@
 
 #include <cstdint>
 
-#include "hemiola/core/check.h"
-#include "hemiola/kernels/vec_kernels.h"
+#include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/kernels/vec_kernels.h"
 
 namespace hemiola {
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "hemiola/core/distribution.h"
-#include "hemiola/core/memory/arena.h"
 #include "hemiola/core/parameters.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola {
 

@@ -8,7 +8,7 @@
 #include <iterator>
 #include <string>
 
-#include "hemiola/core/check.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::test {
 

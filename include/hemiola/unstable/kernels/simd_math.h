@@ -2,7 +2,7 @@
 // small range, in which a Taylor polynomial is accurate to the last bits of a float.
 #pragma once
 
-#include "hemiola/kernels/vec_pack.h"
+#include "hemiola/unstable/kernels/vec_pack.h"
 
 namespace hemiola {
 namespace {

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/core/text/settings.h"
 #include "hemiola/engine_settings.h"
+#include "hemiola/unstable/core/text/settings.h"
 
 namespace hemiola {
 

@@ -6,8 +6,8 @@
 
 #include <utility>
 
-#include "hemiola/kernels/row_places.h"
-#include "hemiola/kernels/simd_math.h"
+#include "hemiola/unstable/kernels/row_places.h"
+#include "hemiola/unstable/kernels/simd_math.h"
 
 namespace hemiola {
 namespace {
