@@ -116,8 +116,8 @@ EXCEPTIONS = {
         "tested in a job: tests/averaging/average_merge_test.cc",
     "hemiola/average/state_machine.cc":
         "tested in a job: tests/averaging/average_mean_test.cc",
-    "hemiola/cluster/link_monitor.cc": "a part of the state machine: scenario_test.cc",
-    "hemiola/cluster/membership_planner.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/failures/link_monitor.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/membership/membership_planner.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",

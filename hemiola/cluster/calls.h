@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/block_plan.h"
 #include "hemiola/core/state_machine.h"
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/log_text.h"
-#include "hemiola/cluster/verdict.h"
 
 namespace hemiola {
 namespace {

@@ -23,10 +23,10 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/membership_planner.h"
+#include "hemiola/cluster/membership/membership_planner.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
-#include "hemiola/cluster/work_coordinator.h"
+#include "hemiola/cluster/work/work_coordinator.h"
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {

@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/admission.h"
 #include "hemiola/cluster/coordinator.h"
+#include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/log_text.h"
-#include "hemiola/cluster/verdict.h"
+#include "hemiola/cluster/membership/admission.h"
 
 namespace hemiola {
 namespace {

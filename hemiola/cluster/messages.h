@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/hang_detector.h"
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/failures/hang_detector.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/message.h"

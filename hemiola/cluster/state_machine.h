@@ -39,16 +39,16 @@
 
 #include "hemiola/cluster/calls.h"
 #include "hemiola/cluster/coordinator.h"
-#include "hemiola/cluster/failure_detector.h"
-#include "hemiola/cluster/heartbeat_plan.h"
-#include "hemiola/cluster/link_monitor.h"
+#include "hemiola/cluster/failures/failure_detector.h"
+#include "hemiola/cluster/failures/heartbeat_plan.h"
+#include "hemiola/cluster/failures/link_monitor.h"
+#include "hemiola/cluster/membership/store_monitor.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/node_status.h"
 #include "hemiola/cluster/options.h"
 #include "hemiola/cluster/peer_connections.h"
-#include "hemiola/cluster/store_monitor.h"
-#include "hemiola/cluster/sum_tree.h"
-#include "hemiola/cluster/worker_calls.h"
+#include "hemiola/cluster/work/sum_tree.h"
+#include "hemiola/cluster/work/worker_calls.h"
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/state_machine.h"
-#include "hemiola/cluster/verdict.h"
 
 namespace hemiola {
 namespace {

@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
+#include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/state_machine.h"
-#include "hemiola/cluster/verdict.h"
 #include "hemiola/core/exit_status.h"
 
 namespace hemiola {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "hemiola/average/replicas/delay.h"
-#include "hemiola/cluster/history.h"
+#include "hemiola/cluster/membership/history.h"
 #include "hemiola/core/metric.h"
 #include "hemiola/core/stats.h"
 #include "hemiola/events.h"

@@ -3,7 +3,7 @@
 
 #include <fmt/core.h>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/fleet/fleet.h"
 #include "hemiola/launch/external.h"
 #include "hemiola/launch/local_machine.h"

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "hemiola/average/replicas/replica.h"
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/state_machine.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/events/summary.h"

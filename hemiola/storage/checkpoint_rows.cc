@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola {

@@ -4,7 +4,7 @@
 
 #include <set>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/storage/json_fields.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/human.h"

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <limits>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/random.h"
 #include "hemiola/storage/model_for_test.h"
 #include "hemiola/unstable/io/safetensors.h"

@@ -6,7 +6,7 @@
 #include <deque>
 #include <map>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/safetensors.h"

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/storage/checkpoint_reader.h"
 #include "hemiola/storage/model_for_test.h"
 

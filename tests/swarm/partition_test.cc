@@ -85,7 +85,8 @@ TEST(Partitions, No_healthy_node_is_removed_and_no_row_that_a_majority_holds_is_
   EXPECT_GT(viable, todo.size() / 2);
 }
 
-// With this many nodes, most links carry only an occasional probe (cluster/heartbeat_plan.h).
+// With this many nodes, most links carry only an occasional probe
+// (cluster/failures/heartbeat_plan.h).
 constexpr uint32_t kLargeJob = 12;
 
 TEST(Partitions, A_partition_does_no_needless_damage_with_the_heartbeats_of_a_large_job) {

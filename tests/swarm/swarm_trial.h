@@ -30,7 +30,8 @@ struct Trial {
   bool tiny_cache = false;  // a node caches only two rows of other nodes
   bool sparse = false;      // only at the copying level
   uint32_t nodes = 3;
-  // Makes a job of three or more nodes send heartbeats like a large one (cluster/heartbeat_plan.h).
+  // Makes a job of three or more nodes send heartbeats like a large one
+  // (cluster/failures/heartbeat_plan.h).
   bool large_job_heartbeats = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
   uint32_t joining_nodes = 0;

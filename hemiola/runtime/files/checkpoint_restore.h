@@ -9,7 +9,7 @@
 #include <string>
 
 #include "hemiola/average/state_machine.h"
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/runtime/worker/declarations.h"
 #include "hemiola/storage/checkpoint_reader.h"
 #include "hemiola/table/table_set.h"

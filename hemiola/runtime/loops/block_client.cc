@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/cluster/work/block_scheduler.h"
 
 namespace hemiola::runtime {
 namespace {

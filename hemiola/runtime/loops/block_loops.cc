@@ -6,7 +6,7 @@
 #include <cmath>
 #include <utility>
 
-#include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/cluster/work/block_scheduler.h"
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/loops/grid.h"
 #include "hemiola/runtime/loops/local_parts.h"

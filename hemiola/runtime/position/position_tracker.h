@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/error.h"
 #include "hemiola/runtime/position/epoch_records.h"
 

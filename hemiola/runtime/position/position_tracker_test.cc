@@ -2,7 +2,7 @@
 
 #include <stop_token>
 
-#include "hemiola/cluster/progress_log.h"
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/runtime/position/position.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"

@@ -6,7 +6,7 @@
 #include <functional>
 #include <memory>
 
-#include "hemiola/cluster/hang_detector.h"
+#include "hemiola/cluster/failures/hang_detector.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/launch/work_notes.h"

@@ -1,0 +1,93 @@
+#include "hemiola/cluster/failures/failure_detector.h"
+
+#include <algorithm>
+
+#include "hemiola/cluster/log_text.h"
+
+namespace hemiola {
+namespace {
+
+constexpr int64_t kSilenceLimitFactor = 4;  // times the longest recent gap between heartbeats
+constexpr int64_t kOverdueHeartbeats = 3;
+constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with each heartbeat
+
+}  // namespace
+
+SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
+                             const ClusterOptions& o) {
+  if (history.expected != Expectation::heartbeats) return {};
+  const Duration silence = now - std::max(history.heard, history.expected_since) - o.busy_allowance;
+  const std::string description =
+      name_of(peer) + " has been silent for " + text_of(now - history.heard);
+  if (o.on_silence == OnSilence::remove) {
+    const Duration adaptive_limit{kSilenceLimitFactor * history.longest.ns};
+    if (silence >= std::min(o.silence_limit, std::max(o.replacement_time, adaptive_limit))) {
+      return {Silence::failed, description};
+    }
+  }
+  if (silence < o.silence_warn) return {};
+  if (o.on_silence == OnSilence::end && silence >= o.silence_limit) {
+    return {Silence::failed, description};
+  }
+  const bool is_first_warning = history.logged_silence == Duration{};
+  if (!is_first_warning && silence < history.logged_silence + o.silence_repeat) return {};
+  return {Silence::warn, description + ": waiting for it"};
+}
+
+void FailureDetector::expect(NodeId peer, Expectation expected, Instant now) {
+  const auto at = peers_.find(peer);
+  if (at == peers_.end() || at->second.expected == expected) return;
+  PeerHistory& history = at->second;
+  if (history.expected == Expectation::answer && expected == Expectation::nothing) return;
+  if (history.expected == Expectation::nothing) history.heard = now;
+  history.expected = expected;
+  history.expected_since = now;
+}
+
+std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
+  const auto at = peers_.find(peer);
+  if (at == peers_.end() || at->second.expected == Expectation::nothing) return std::nullopt;
+  const PeerHistory before = at->second;
+  const Duration decayed{before.longest.ns * (100 - kDecayPercent) / 100};
+  at->second = {now, {}, std::max(now - before.heard, decayed)};
+  if (before.expected == Expectation::answer) at->second.expected = Expectation::nothing;
+  if (before.logged_silence == Duration{}) return std::nullopt;
+  return name_of(peer) + " is responding again after " + text_of(now - before.heard);
+}
+
+bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
+  const auto at = peers_.find(peer);
+  return at != peers_.end() && at->second.expected != Expectation::nothing &&
+         (now - at->second.heard - options_.busy_allowance).ns >=
+             kOverdueHeartbeats * options_.heartbeat.ns;
+}
+
+std::optional<Instant> FailureDetector::last_heard(NodeId peer) const {
+  const auto at = peers_.find(peer);
+  return at == peers_.end() ? std::nullopt : std::optional(at->second.heard);
+}
+
+FailureDetector::Findings FailureDetector::judge(Instant now) {
+  Findings findings;
+  const Duration gap = judged_ ? now - *judged_ : Duration{};
+  judged_ = now;
+  if (gap >= seconds(4 * options_.heartbeat.seconds())) {
+    findings.absence = gap - options_.heartbeat;
+    for (auto& [peer, history] : peers_) {
+      history.heard = std::min(now, history.heard + findings.absence);
+      history.expected_since = std::min(now, history.expected_since + findings.absence);
+    }
+    if (gap >= options_.silence_warn + options_.busy_allowance) {
+      findings.stall_warning = "this node was stalled for " + text_of(gap);
+    }
+  }
+  for (auto& [peer, history] : peers_) {
+    SilenceVerdict verdict = judge_silence(peer, history, now, options_);
+    if (verdict.what == Silence::none) continue;
+    history.logged_silence = now - history.heard;
+    findings.peers.push_back({peer, std::move(verdict)});
+  }
+  return findings;
+}
+
+}  // namespace hemiola

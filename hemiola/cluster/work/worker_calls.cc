@@ -1,0 +1,218 @@
+#include "hemiola/cluster/work/worker_calls.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/cluster/log_text.h"
+#include "hemiola/cluster/work/block_scheduler.h"
+#include "hemiola/core/backup_ranks.h"
+#include "hemiola/unstable/core/check.h"
+
+namespace hemiola {
+
+void WorkerCalls::resume_from(ProgressLog log) {
+  resumed_log_ = std::move(log);
+  if (!membership_.begun) log_ = resumed_log_;
+}
+
+void WorkerCalls::on_membership_changed() {
+  // If the first leader failed before the job counted as begun, any work so far is discarded.
+  if (!membership_.begun) {
+    log_ = resumed_log_;
+    unfinished_blocks_.clear();
+  }
+  backup_ranks_ = backup_ranks(membership_.members);
+  pending_.clear();
+  fixed_shares_.clear();
+  paused_pass_.reset();
+  block_reports_ = 0;
+}
+
+std::optional<uint32_t> WorkerCalls::awaited_sum() const {
+  std::optional<uint32_t> round;
+  uint32_t waiting = 0;
+  for (const PendingCall& pending : pending_) {
+    if (pending.call->op != ClusterOp::reduce) continue;
+    round = static_cast<const Reduce*>(pending.call)->round;
+    ++waiting;
+  }
+  return waiting == options_.workers ? round : std::nullopt;
+}
+
+void WorkerCalls::start_work(const ProgressLog& log) {
+  unfinished_blocks_.clear();
+  log_at_start_ = log;
+  // The log is merged, not replaced, because nodes that started earlier may already have reported
+  // finished blocks.
+  log_.merge(log);
+}
+
+void WorkerCalls::discard_log() {
+  unfinished_blocks_.clear();
+  log_ = {};
+}
+
+void WorkerCalls::on_job_over(bool ok, Outbox& out) {
+  for (const PendingCall& pending : pending_) {
+    if (ok && pending.call->op == ClusterOp::finish) out.complete(*pending.call);
+  }
+  pending_.clear();
+}
+
+// The leader's backup node is informed too, so that no block is repeated if the leader fails, even
+// with its whole machine.
+void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, bool to_backup,
+                              Outbox& out) {
+  if (done.empty()) return;
+  const BlocksDone message{pass, std::exchange(done, {})};
+  const Bytes body = message.encode();
+  ++block_reports_;
+  std::set<uint32_t> ranks{0, backup_ranks_[0]};
+  if (to_backup) ranks.insert(backup_ranks_[membership_.rank_of(options_.self).value()]);
+  for (const uint32_t rank : ranks)
+    out.send(membership_.members[rank].node, Kind::blocks_done, body);
+  for (const BlockDone& block : message.blocks) {
+    log_.add(pass, block);
+    unfinished_blocks_.erase(block.block);
+  }
+}
+
+void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
+  HEMIOLA_CHECK(call.plan);
+  call.blocks.clear();
+  call.blocks_withheld = false;
+  report_done(call.pass, call.done, call.reports_to_backup, out);
+  if (plan_ != call.plan) {
+    plan_ = call.plan;
+    plan_hash_ = hash_of(*plan_);
+  }
+  pending_.push_back({&call, now});
+  const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
+  const WantBlock want{call.worker, call.pass,       call.seed,       blocks,
+                       plan_hash_,  call.unfinished, call.max_blocks, call.may_stop};
+  out.send(leader(), Kind::want_block, want.encode());
+}
+
+void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out) {
+  HEMIOLA_CHECK(call.plan);
+  call.blocks.clear();
+  call.blocks_withheld = false;
+  report_done(call.pass, call.done, call.reports_to_backup, out);
+  const auto blocks = static_cast<uint32_t>(call.plan->blocks.size());
+  const auto [found, is_first] = fixed_shares_.try_emplace(call.worker);
+  FixedShare& share = found->second;
+  if (is_first || share.pass != call.pass) {
+    share = {call.pass, 0,
+             fixed_share(blocks, call.seed, call.pass, call.worker, membership_.workers(),
+                         call.plan->in_order, log_at_start_)};
+  }
+  if (share.next < share.blocks.size()) {
+    call.blocks_withheld = (job_is_stopping && call.may_stop) || paused_pass_ == call.pass;
+    if (!call.blocks_withheld) call.blocks = {share.blocks[share.next++]};
+    unfinished_blocks_.insert(call.blocks.begin(), call.blocks.end());
+  }
+  out.complete(call);
+}
+
+void WorkerCalls::pause_fixed_blocks(uint32_t pass, Outbox& out) {
+  if (std::exchange(paused_pass_, pass) == pass) return;
+  const Bytes body = GiveBlock{kNoWorker, pass, {}, true}.encode();
+  for (const Member& member : membership_.members) {
+    if (member.node != options_.self) out.send(member.node, Kind::give_block, body);
+  }
+}
+
+ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
+  if (call.closes) report_done(*call.closes, call.done, false, out);
+  pending_.push_back({&call, now});
+  ReducePart part{call.worker, call.round, call.closes, call.values, call.blocks_withheld};
+  part.block_reports = std::exchange(block_reports_, 0);
+  return part;
+}
+
+void WorkerCalls::finish(ClusterCall& call, Instant now, Outbox& out) {
+  pending_.push_back({&call, now});
+  out.send(leader(), Kind::finished, Finished{call.worker}.encode());
+}
+
+void WorkerCalls::on_blocks_done(const BlocksDone& done) {
+  for (const BlockDone& block : done.blocks) log_.add(done.pass, block);
+}
+
+void WorkerCalls::on_give_block(const GiveBlock& give, Outbox& out) {
+  if (give.worker == kNoWorker) paused_pass_ = give.pass;
+  const auto request = std::ranges::find_if(pending_, [&](const PendingCall& pending) {
+    return pending.call->op == ClusterOp::next_block && pending.call->worker == give.worker;
+  });
+  if (request == pending_.end()) return;
+  auto& call = static_cast<NextBlock&>(*request->call);
+  call.blocks = give.blocks;
+  call.blocks_withheld = give.blocks_withheld;
+  unfinished_blocks_.insert(give.blocks.begin(), give.blocks.end());
+  pending_.erase(request);
+  out.complete(call);
+}
+
+void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
+  if (sum.closes) log_.close(*sum.closes, sum.totals);
+  std::erase_if(pending_, [&](const PendingCall& pending) {
+    if (pending.call->op != ClusterOp::reduce) return false;
+    auto& call = static_cast<Reduce&>(*pending.call);
+    if (call.round != sum.round) return false;
+    call.values = sum.totals.reduced;
+    call.totals = sum.totals;
+    if (call.closes) paused_pass_.reset();
+    call.closes = sum.closes;
+    call.shutting_down = sum.shutting_down;
+    out.complete(call);
+    return true;
+  });
+}
+
+// Workers that wait for the same thing share one log line.
+void WorkerCalls::log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out) {
+  std::set<std::string> logged;
+  for (const PendingCall& pending : pending_) {
+    if (pending.logged) logged.insert(describe_wait(*pending.call, leader_status));
+  }
+  for (PendingCall& pending : pending_) {
+    if (pending.logged || now - pending.since < options_.log_wait) continue;
+    pending.logged = true;
+    const std::string awaited = describe_wait(*pending.call, leader_status);
+    if (!logged.insert(awaited).second) continue;
+    out.log(Level::warning,
+            fmt::format("waiting {} for {}", text_of(now - pending.since), awaited));
+  }
+}
+
+std::string WorkerCalls::describe_wait(const ClusterCall& call,
+                                       const Heartbeat& leader_status) const {
+  std::string awaited;
+  std::string subject;
+  switch (call.op) {
+    case ClusterOp::next_block:
+      awaited = leader_status.blocks_wait_for;
+      subject = "a block";
+      break;
+    case ClusterOp::reduce:
+      awaited = leader_status.reduce_waits_for;
+      subject = fmt::format("reduce {}", static_cast<const Reduce&>(call).round);
+      break;
+    case ClusterOp::finish:
+      awaited = leader_status.finish_waits_for;
+      subject = "permission to exit";
+      break;
+    case ClusterOp::begin:
+    case ClusterOp::set_position:
+    case ClusterOp::admit:
+    case ClusterOp::defer_rebalancing:
+    case ClusterOp::stop:
+    case ClusterOp::fail:
+      break;
+  }
+  return awaited.empty() ? name_of(leader()) + " to answer the request for " + subject : awaited;
+}
+
+}  // namespace hemiola
