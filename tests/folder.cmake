@@ -57,7 +57,7 @@ if(HEMIOLA_FUZZ)
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
     target_link_libraries(${name} PRIVATE hemiola_transfer hemiola_data hemiola_net hemiola_storage
-                          hemiola_record hemiola_fleet)
+                          hemiola_record hemiola_launcher)
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
     add_dependencies(fuzzers ${name})
   endforeach()

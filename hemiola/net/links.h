@@ -27,7 +27,7 @@ namespace hemiola::net {
 struct LinksOptions {
   Identity identity;
   Encryption encryption = Encryption::automatic;
-  // The address of this machine's agent (fleet/gateway.h), or empty. The agent then opens all
+  // The address of this machine's agent (agent/gateway.h), or empty. The agent then opens all
   // connections and passes them to this node: in answer to the request "link NODE ADDRESS", or by
   // connecting to the listener.
   std::string agent;

@@ -1,11 +1,11 @@
 // The messages between the supervisor and a node, for python/hemiola/ray/_broker.py, which relays
 // them to a node in a Ray actor.
 #include "data/files/source.h"
+#include "hemiola/control/node_outcome.h"
+#include "hemiola/control/startup_message.h"
+#include "hemiola/control/user_command.h"
+#include "hemiola/control/work_notes.h"
 #include "hemiola/core/membership.h"
-#include "hemiola/launch/node_outcome.h"
-#include "hemiola/launch/startup_message.h"
-#include "hemiola/launch/user_command.h"
-#include "hemiola/launch/work_notes.h"
 #include "job/job.h"
 #include "job/job_text.h"
 #include "python/bindings/parts.h"

@@ -3,8 +3,8 @@
 // relayed link and the run's folder, where no file may land outside or under a reserved name.
 #include <fuzzer/FuzzedDataProvider.h>
 
-#include "hemiola/fleet/relay_stream.h"
-#include "hemiola/fleet/roster.h"
+#include "hemiola/control/relay_stream.h"
+#include "hemiola/launcher/roster.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/safetensors.h"

@@ -15,9 +15,9 @@
 #include <optional>
 #include <string>
 
+#include "hemiola/control/membership_store.h"
 #include "hemiola/net/membership/etcd_access.h"
 #include "hemiola/net/membership/membership_signer.h"
-#include "hemiola/net/membership/membership_store.h"
 
 namespace hemiola::net {
 

@@ -7,8 +7,8 @@
 #include <system_error>
 #include <utility>
 
+#include "hemiola/control/this_process.h"
 #include "hemiola/core/random.h"
-#include "hemiola/launch/this_process.h"
 #include "hemiola/record/record_json.h"
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/unstable/io/file_store.h"

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/control/run_identity.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/core/random.h"
-#include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/storage/checkpoint_rows.h"
 

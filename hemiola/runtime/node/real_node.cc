@@ -7,17 +7,17 @@
 #include <utility>
 #include <vector>
 
+#include "hemiola/control/external.h"
+#include "hemiola/control/membership_store.h"
+#include "hemiola/control/run_identity.h"
+#include "hemiola/control/supervisor_link.h"
+#include "hemiola/control/this_process.h"
 #include "hemiola/core/backup_ranks.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/core/random.h"
-#include "hemiola/launch/external.h"
-#include "hemiola/launch/run_identity.h"
-#include "hemiola/launch/supervisor_link.h"
-#include "hemiola/launch/this_process.h"
 #include "hemiola/net/forks.h"
 #include "hemiola/net/leave_requests.h"
 #include "hemiola/net/membership/external_store.h"
-#include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/memory_file.h"
 #include "hemiola/net/node.h"
 #include "hemiola/net/thread_pool.h"

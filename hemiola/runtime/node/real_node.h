@@ -12,8 +12,8 @@
 #include <stop_token>
 #include <thread>
 
-#include "hemiola/launch/node_place.h"
-#include "hemiola/launch/this_process.h"
+#include "hemiola/control/node_place.h"
+#include "hemiola/control/this_process.h"
 #include "hemiola/run.h"
 #include "hemiola/runtime/node/node.h"
 #include "hemiola/runtime/node/run_offer.h"

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "hemiola/launch/run_identity.h"
+#include "hemiola/control/run_identity.h"
 #include "hemiola/runtime/files/checkpoint_restore.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/io/publish.h"

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "hemiola/launch/run_identity.h"
+#include "hemiola/control/run_identity.h"
 #include "hemiola/run.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/hash.h"

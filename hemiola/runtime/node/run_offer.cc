@@ -6,7 +6,7 @@
 #include <system_error>
 #include <utility>
 
-#include "hemiola/launch/run_identity.h"
+#include "hemiola/control/run_identity.h"
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/publish.h"

@@ -3,8 +3,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "hemiola/control/this_process.h"
 #include "hemiola/core/exit_status.h"
-#include "hemiola/launch/this_process.h"
 
 namespace hemiola::runtime {
 namespace {

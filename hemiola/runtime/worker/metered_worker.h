@@ -7,9 +7,9 @@
 #include <memory>
 
 #include "hemiola/cluster/failures/hang_detector.h"
+#include "hemiola/control/work_notes.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/launch/work_notes.h"
 #include "hemiola/record/node_recorder.h"
 
 namespace hemiola::runtime {

@@ -4,7 +4,7 @@ The successor of generation N has the key N in Ray's internal key-value store, w
 can create. So a restarted actor loses nothing, and two actors cannot disagree. A job on several
 machines has two, because a restart takes seconds.
 
-Nodes use the frames of hemiola/net/membership/membership_store.cc.
+Nodes use the frames of hemiola/control/membership_store.cc.
 """
 
 import asyncio

@@ -1,0 +1,2 @@
+hemiola_folder(agent control)
+hemiola_rarely_runs(agent)

@@ -1,0 +1,89 @@
+// Opens the links of a machine's nodes, through one port. To reach a node of machine B, machine A
+//
+//  1. connects to B's gateway, if its last probe of B has succeeded; or else sends B a LinkRequest
+//     through the launcher, upon which B
+//  2. connects to A's gateway, if its last probe of A has succeeded; or else
+//  3. starts a RelayStream.
+//
+// The gateways pass the sockets to the nodes, so only the third way costs a copy. The nodes then
+// authenticate and encrypt as always, and retry if anything has failed.
+#pragma once
+
+#include <functional>
+#include <map>
+
+#include "hemiola/control/messages.h"
+#include "hemiola/control/relay_stream.h"
+#include "hemiola/net/connector.h"
+
+namespace hemiola::fleet {
+
+// The address of a machine's nodes in the membership.
+std::string address_of_nodes(const std::string& name, MachineId machine);
+
+class Gateway {
+ public:
+  using Send = std::function<void(Message)>;
+
+  // `launcher_host` stands in for the host of a peer that listens on all interfaces of the
+  // launcher's machine. The nodes' sockets are in `folder`.
+  Gateway(MachineId self, const std::string& token, net::Listener listener,
+          std::string launcher_host, std::string folder, Send send);
+
+  uint16_t port() const { return connector_.port(); }
+  std::string listener_of(uint32_t node) const;
+  std::vector<Status::Probe> probes() const;
+
+  void set_peers(const std::vector<Orders::Peer>& peers);
+  // Passes the link over `asker`, or closes that.
+  void open_link(net::Fd asker, uint32_t node, const std::string& address, Instant now);
+  void on(const LinkRequest& request, Instant now);
+  void on(const Segment& segment);
+
+  void watch(std::vector<pollfd>& fds) const;
+  void serve(Instant now);
+  // Sends one segment of each relayed link. Returns false if there was none.
+  bool send_segments();
+
+ private:
+  // The first word of a connection's Purpose is Why, followed by a node; the second is a ticket.
+  enum class Why : uint8_t { probe, link, call_back };
+
+  struct Peer {
+    Orders::Peer announced;
+    std::optional<std::string> reached_at;  // unset until a probe has ended; empty if it failed
+    size_t open_probes = 0;
+    Instant next_probe;
+  };
+  struct WantedLink {
+    net::Fd asker;  // empty if a node of the peer wants it
+    MachineId peer = 0;
+    Instant since;
+  };
+  struct RelayedLink {
+    net::Fd node;
+    MachineId peer = 0;
+    RelayStream stream = RelayStream();
+  };
+
+  std::string route_to(MachineId peer) const;  // empty if there is none
+  void dial(MachineId peer, const std::string& address, Why why, uint32_t node, uint64_t ticket,
+            Instant now);
+  void probe(Peer& peer, Instant now);
+  void on_probed(Peer& peer, const net::Connector::Result& result);
+  void on_connection(net::Connector::Result result);
+  bool pass_to_node(uint32_t node, const net::PassedSocket& socket) const;
+  net::PassedSocket relay(MachineId peer, uint64_t ticket);
+  static void copy(RelayedLink& link);
+
+  const MachineId self_;
+  const std::string launcher_host_, folder_;
+  const Send send_;
+  net::Connector connector_;
+  std::map<MachineId, Peer> peers_;
+  // By ticket.
+  std::map<uint64_t, WantedLink> wanted_;
+  std::map<uint64_t, RelayedLink> relayed_;
+};
+
+}  // namespace hemiola::fleet

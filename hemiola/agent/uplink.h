@@ -1,0 +1,45 @@
+// An agent's channel to the launcher, which it opens again whenever it breaks.
+#pragma once
+
+#include "hemiola/control/messages.h"
+#include "hemiola/net/channel.h"
+
+namespace hemiola::fleet {
+
+class Uplink {
+ public:
+  // It dials `address` or, if that is empty, waits for bridges (hosts.h) at `bridges`.
+  Uplink(const std::string& token, std::string address, net::Listener bridges)
+      : address_(std::move(address)),
+        bridges_(std::move(bridges)),
+        connector_(token, "", net::Listener::none()) {}
+
+  void watch(std::vector<pollfd>& fds) const;
+  // Each channel begins with a Welcome.
+  std::vector<Message> serve(Instant now);
+
+  // The message is lost unless is_open().
+  void send(const Bytes& message) {
+    if (channel_) channel_->send(message);
+  }
+  bool is_open() const { return channel_.has_value(); }
+  bool is_congested() const { return !channel_ || channel_->is_congested(); }
+  void close(std::string why);
+
+  // Why the last channel or attempt has failed.
+  const std::string& error() const { return error_; }
+  bool was_refused() const { return was_refused_; }
+  // The address from which it has reached the launcher; empty over a bridge.
+  const std::string& own_host() const { return own_host_; }
+
+ private:
+  const std::string address_;
+  net::Listener bridges_;
+  net::Connector connector_;
+  std::optional<net::Channel> channel_;
+  std::optional<Instant> next_dial_ = Instant{};  // unset while it dials
+  std::string error_, own_host_;
+  bool was_refused_ = false;
+};
+
+}  // namespace hemiola::fleet

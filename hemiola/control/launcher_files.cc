@@ -1,0 +1,91 @@
+#include "hemiola/control/launcher_files.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <filesystem>
+
+#include "hemiola/control/secret.h"
+#include "hemiola/control/this_process.h"
+#include "hemiola/net/hmac.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+
+namespace hemiola::fleet {
+
+bool has_launcher(const std::string& run_folder) {
+  return has_open_attempt(run_folder) && !try_to_lock(fleet_folder_in(run_folder) + "/lock");
+}
+
+bool sees_launcher_files(const std::string& run_folder, const std::string& mark) {
+  return has_open_attempt(run_folder) &&
+         read_regular_file(fleet_folder_in(run_folder) + "/mark") == mark;
+}
+
+net::Fd try_to_lock(const std::string& path) {
+  net::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) file.reset();
+  return file;
+}
+
+LauncherFiles::LauncherFiles(const std::string& run_folder)
+    : folder_(fleet_folder_in(run_folder)), mark_(std::to_string(random_id())) {
+  if (!was_made_here(folder_)) {
+    std::filesystem::remove_all(folder_);
+    ::mkdir(folder_.c_str(), S_IRWXU);
+    mark_as_made_here(folder_);
+  }
+  lock_ = try_to_lock(folder_ + "/lock");
+  if (!lock_)
+    throw Error("the run in " + run_folder +
+                " is still running: wait until it has ended, or stop it");
+  publish_file(folder_ + "/mark", mark_);
+}
+
+std::string LauncherFiles::choose_token(const std::string& given) const {
+  const auto hex = [](const auto& bytes) { return fmt::format("{:02x}", fmt::join(bytes, "")); };
+  const std::string path = token_file(), hash_file = folder_ + "/token-hash";
+  ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
+  const std::string stored = is_there(path) ? read_secret_file(path) : "";
+  std::string token = given.empty() ? stored : given;
+  if (token.empty()) token = hex(net::bytes_of_text(random_secret()));
+
+  const std::string hash =
+      hex(net::hmac_sha256(net::bytes_of_text(token), net::bytes_of_text("hemiola run")));
+  if (hash != read_regular_file(hash_file)) {
+    if (!load().processes.empty()) {
+      throw Error(
+          fmt::format("nodes of this run may still be training with another token; resume with "
+                      "that one and stop the job before you change it, or end all of its `hemiola "
+                      "join` processes and delete {}/attempt",
+                      folder_));
+    }
+    publish_file(hash_file, hash);
+  }
+  if (token == stored) return token;
+  ::unlink(path.c_str());
+  if (given.empty()) publish_file(path, token + "\n");
+  ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
+  return token;
+}
+
+SavedAttempt LauncherFiles::load() const {
+  return decode_as<SavedAttempt>(read_regular_file(folder_ + "/attempt")).value_or(SavedAttempt{});
+}
+
+void LauncherFiles::save(const SavedAttempt& attempt) try {
+  const std::string text = as_text(encode_message(attempt));
+  if (std::exchange(saved_, text) != text) publish_file(folder_ + "/attempt", text);
+} catch (const Error& error) {
+  print_notice(fmt::format("{}; a restarted launcher may have to restart the nodes", error.what()));
+}
+
+void LauncherFiles::close(bool is_finished) {
+  std::error_code ignored;
+  std::filesystem::remove_all(is_finished ? folder_ : folder_ + "/attempt", ignored);
+}
+
+}  // namespace hemiola::fleet

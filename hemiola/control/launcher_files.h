@@ -1,0 +1,42 @@
+// The launcher's private files in the run's folder: a lock, the token if it has made one, and the
+// attempt that a restarted launcher takes over. They count only where they were made, so that a
+// stranger's run folder cannot bring its own token.
+#pragma once
+
+#include "hemiola/control/messages.h"
+#include "hemiola/net/socket.h"
+#include "hemiola/unstable/storage/run_folder.h"
+
+namespace hemiola::fleet {
+
+bool has_launcher(const std::string& run_folder);
+// Whether this path leads to the folder of the launcher with this mark, and not to a copy of it.
+bool sees_launcher_files(const std::string& run_folder, const std::string& mark);
+
+// Opens or creates a file, and locks it. The result is empty if that fails.
+net::Fd try_to_lock(const std::string& path);
+
+class LauncherFiles {
+ public:
+  // Throws Error if the run has a launcher already.
+  explicit LauncherFiles(const std::string& run_folder);
+
+  const std::string& mark() const { return mark_; }
+  // Returns `given`, which replaces the stored token for good, or else the stored one, which it
+  // makes if necessary. Throws Error if nodes may still be running with another.
+  std::string choose_token(const std::string& given) const;
+  std::string token_file() const { return folder_ + "/token"; }
+
+  SavedAttempt load() const;
+  // A failure only causes a warning, because the nodes restore a membership that was lost.
+  void save(const SavedAttempt& attempt);
+  // The token is kept for a resume unless `is_finished`.
+  void close(bool is_finished);
+
+ private:
+  const std::string folder_, mark_;
+  net::Fd lock_;
+  std::string saved_;
+};
+
+}  // namespace hemiola::fleet

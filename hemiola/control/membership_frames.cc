@@ -1,0 +1,68 @@
+#include "hemiola/control/membership_frames.h"
+
+#include <sys/socket.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "hemiola/core/wire.h"
+
+namespace hemiola::net {
+namespace {
+
+constexpr size_t kMaxMembershipBytes = size_t{16} << 20;
+
+Bytes encode_membership_frame(Generation after, const Membership& membership) {
+  const Bytes body = encode_membership(membership);
+  Writer out(16 + body.size());
+  out.put(static_cast<uint32_t>(sizeof after + body.size())).put(after);
+  std::memcpy(out.skip(body.size()), body.data(), body.size());
+  return std::move(out).take();
+}
+
+}  // namespace
+
+bool send_membership_frame(int fd, const MembershipFrame& frame) {
+  const Bytes bytes = encode_membership_frame(frame.after, frame.membership);
+  size_t sent = 0;
+  while (sent < bytes.size()) {
+    const ssize_t n = ::send(fd, bytes.data() + sent, bytes.size() - sent, MSG_NOSIGNAL);
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return false;
+    sent += static_cast<size_t>(n);
+  }
+  return true;
+}
+
+bool MembershipFrameReader::read_from(int fd, const std::function<void(MembershipFrame)>& take) {
+  std::array<char, 4096> buffer;
+  for (;;) {
+    const ssize_t n = ::recv(fd, buffer.data(), buffer.size(), MSG_DONTWAIT);
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) {
+      const bool is_open = n < 0 && errno == EAGAIN;
+      return take_all(take) && is_open;
+    }
+    bytes_.append(buffer.data(), static_cast<size_t>(n));
+  }
+}
+
+bool MembershipFrameReader::take_all(const std::function<void(MembershipFrame)>& take) {
+  for (;;) {
+    uint32_t size = 0;
+    if (bytes_.size() < sizeof size) return true;
+    std::memcpy(&size, bytes_.data(), sizeof size);
+    if (size < sizeof(Generation) || size > kMaxMembershipBytes) return false;
+    if (bytes_.size() < sizeof size + size) return true;
+    const Bytes body = Bytes::copy_of(std::string_view(bytes_).substr(sizeof size, size));
+    bytes_.erase(0, sizeof size + size);
+    const auto membership =
+        decode_membership(body.slice(sizeof(Generation), size - sizeof(Generation)));
+    if (!membership) return false;
+    take({Reader(body).get<Generation>(), *membership});
+  }
+}
+
+}  // namespace hemiola::net

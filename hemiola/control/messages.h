@@ -1,0 +1,206 @@
+// The messages between the launcher and the agent of a machine (docs/protocols/fleet.md).
+//
+// Status and Orders are whole states, which are sent on a new channel and whenever they change. So
+// a broken channel loses nothing, and a restarted launcher needs no history.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "hemiola/control/process_state.h"
+#include "hemiola/core/membership.h"
+#include "hemiola/unstable/storage/manifest.h"
+
+namespace hemiola::fleet {
+
+using MachineId = uint64_t;  // random, and new for each agent
+
+inline constexpr const char* kLauncherName = "launcher";  // see net::Connector
+
+// The launcher's first message on a channel.
+struct Welcome {
+  std::string run_id, run_folder, working_directory;
+  std::string mark;  // see sees_launcher_files()
+  Duration patience;
+  bool needs_command = false;  // the job is no built-in model
+  uint64_t hash_of_arguments = 0, hash_of_script = 0;
+  auto fields() {
+    return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command,
+                    hash_of_arguments, hash_of_script);
+  }
+};
+
+struct Status {
+  struct Probe {
+    MachineId peer = 0;
+    bool has_reached = false;
+    auto fields() { return std::tie(peer, has_reached); }
+  };
+  MachineId machine = 0;
+  MachineId predecessor = 0;  // an agent of the same machine that has certainly ended
+  std::string name;
+  std::string address;        // of its gateway
+  bool is_announced = false;  // the user has given that address
+  uint32_t slots = 1;         // how many nodes it wants to run
+  bool sees_run_folder = false, is_leaving = false;
+  bool is_uploading = false;  // if not, all files of the processes that have ended have arrived
+  std::vector<Probe> probes;
+  std::vector<ProcessState> processes;  // without the fields that the launcher has chosen
+  auto fields() {
+    return std::tie(machine, predecessor, name, address, is_announced, slots, sees_run_folder,
+                    is_leaving, is_uploading, probes, processes);
+  }
+};
+
+struct Orders {
+  struct Peer {
+    MachineId machine = 0;
+    uint64_t channel = 0;  // changes with each of its channels; 0 until the launcher has had one
+    std::vector<std::string> addresses;
+    auto fields() { return std::tie(machine, channel, addresses); }
+  };
+  // The agent starts those that are new to it, and kills and forgets those that are not listed.
+  struct Process {
+    uint64_t instance = 0;
+    std::string startup;  // empty once the agent has reported the process
+    char request = 0;     // the latest NodeProcess::Request
+    int signal = 0;       // for NodeProcess::interrupt()
+    bool kill = false;
+    auto fields() { return std::tie(instance, startup, request, signal, kill); }
+  };
+  uint64_t attempt = 0;
+  Membership membership;
+  MachineId leader = 0;
+  std::vector<Peer> peers;  // including the receiver
+  std::vector<Process> processes;
+  auto fields() { return std::tie(attempt, membership, leader, peers, processes); }
+};
+
+// The agent is to exit.
+struct Dismissal {
+  int exit_code = 0;
+  std::string reason;
+  auto fields() { return std::tie(exit_code, reason); }
+};
+
+struct Proposal {
+  uint64_t attempt = 0;
+  Generation after;
+  Membership membership;
+  auto fields() { return std::tie(attempt, after.value, membership); }
+};
+
+// What the nodes have written. Events are whole lines.
+struct Printed {
+  std::string output, errors, events;
+  auto fields() { return std::tie(output, errors, events); }
+};
+
+// The launcher forwards the next two to `peer`, with the sender in its place (gateway.h).
+struct LinkRequest {
+  MachineId peer = 0;
+  uint64_t ticket = 0;
+  uint32_t node = 0;
+  auto fields() { return std::tie(peer, ticket, node); }
+};
+
+struct Segment {
+  MachineId peer = 0;
+  uint64_t ticket = 0;
+  uint64_t offset = 0, acked = 0;  // the end of a stream counts as one byte
+  std::string bytes;
+  bool ends = false;
+  bool resets = false;  // the sender has no such stream
+  auto fields() { return std::tie(peer, ticket, offset, acked, bytes, ends, resets); }
+};
+
+// Files for one folder (transfer.h). A new offer cancels the previous one, and a repeated one
+// continues it.
+struct Offer {
+  uint64_t id = 0;
+  std::string folder;             // within the run's folder
+  std::vector<StoredFile> files;  // with checksums if there is a manifest
+  std::string manifest;           // of a checkpoint or model
+  // Of a single file: its path and file_version() at the sender.
+  std::string source;
+  uint64_t version = 0;
+  bool removes = false;  // see Workspace::withdraw()
+  std::string target() const {
+    return manifest.empty() && !files.empty() ? folder + "/" + files[0].name : folder;
+  }
+  auto fields() { return std::tie(id, folder, files, manifest, source, version, removes); }
+};
+
+// The next bytes of the files, which never belong to two of them.
+struct Chunk {
+  std::string bytes;
+  auto fields() { return std::tie(bytes); }
+};
+
+struct Answer {
+  uint64_t offer = 0;
+  bool wants_chunks = false;  // if not, the transfer is over
+  std::string error;
+  bool may_retry = false;
+  uint64_t received_bytes = 0;  // of all files; the next chunk follows these
+  auto fields() { return std::tie(offer, wants_chunks, error, may_retry, received_bytes); }
+};
+
+// Where a node runs.
+struct Slot {
+  MachineId machine = 0;
+  uint32_t local_rank = 0;
+  auto fields() { return std::tie(machine, local_rank); }
+  auto operator<=>(const Slot&) const = default;
+};
+
+// What the launcher keeps on disk for its successor.
+struct SavedAttempt {
+  struct Process {
+    MachineId machine = 0;
+    std::string host;
+    uint32_t node = 0, local_rank = 0;
+    uint64_t instance = 0;
+    bool joins_later = false, precedes_job = false;
+    auto fields() {
+      return std::tie(machine, host, node, local_rank, instance, joins_later, precedes_job);
+    }
+  };
+  uint64_t id = 0;
+  std::string startup;  // the common fields
+  uint32_t max_nodes = 0;
+  Membership membership;
+  std::vector<Process> processes;
+  std::vector<Slot> retired;
+  auto fields() { return std::tie(id, startup, max_nodes, membership, processes, retired); }
+};
+
+// The launcher's first message over ssh, which precedes the channel (hosts.h).
+struct HostSetup {
+  std::string token, key, name;
+  std::string listen;
+  uint32_t slots = 0;
+  auto fields() { return std::tie(token, key, name, listen, slots); }
+};
+
+using Message = std::variant<Welcome, Status, Orders, Dismissal, Proposal, Printed, LinkRequest,
+                             Segment, Offer, Chunk, Answer, SavedAttempt, HostSetup>;
+
+Bytes encode_message(Message message);
+std::optional<Message> decode_message(const Bytes& bytes);
+
+template <class T>
+std::optional<T> decode_as(std::string_view text) {
+  const auto message = decode_message(Bytes::copy_of(text));
+  return message && std::holds_alternative<T>(*message) ? std::optional(std::get<T>(*message))
+                                                        : std::nullopt;
+}
+
+inline std::string as_text(const Bytes& bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,190 @@
+#include "hemiola/control/node_process.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+
+#include "hemiola/unstable/core/text/failure_text.h"
+
+namespace hemiola {
+namespace {
+
+constexpr int kCannotExecute = 127;  // as in a shell
+
+[[noreturn]] void throw_errno(const char* action) {
+  throw Error(fmt::format("cannot {}: {}", action, errno_text(errno)));
+}
+
+// Gives a user program the signal handling that it would have if a shell had started it. It gets no
+// input, because several processes cannot share one.
+void prepare_user_program() {
+  ::signal(SIGPIPE, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+}
+
+}  // namespace
+
+void exec_words(std::vector<std::string> words) {
+  std::vector<char*> arguments;
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  ::execvp(arguments[0], arguments.data());
+}
+
+void send_on_control(int fd, const void* data, size_t size) {
+  const char* at = static_cast<const char*>(data);
+  while (size > 0) {
+    const ssize_t n = ::send(fd, at, size, MSG_NOSIGNAL);
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return;
+    at += n;
+    size -= static_cast<size_t>(n);
+  }
+}
+
+NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& command)
+    : state_{.node = startup.place.self.value,
+             .instance = startup.place.instance,
+             .user_program = startup.user_program,
+             .joins_later = startup.place.joins_later,
+             .precedes_job = startup.place.precedes_job},
+      has_own_group_(startup.user_program || !startup.place.agent.empty()) {
+  int ends[2];
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
+  control_ = net::Fd(ends[0]);
+  net::Fd child_end(ends[1]);
+  // The size goes first, so that the process can tell without blocking whether a start-up message
+  // is coming.
+  const Bytes bytes = encode(startup);
+  const auto size = static_cast<uint32_t>(bytes.size());
+  send_on_control(control_.get(), &size, sizeof size);
+  const pid_t parent = ::getpid();
+  state_.pid = ::fork();
+  if (state_.pid < 0 && errno == EAGAIN) {
+    throw Error("cannot start a node: there are too many processes; raise `ulimit -u`");
+  }
+  if (state_.pid < 0) throw_errno("start a node");
+  if (state_.pid == 0) exec_in_child(child_end.get(), parent, startup, command);
+  if (has_own_group_)
+    ::setpgid(state_.pid, state_.pid);  // the child does it too, but may not have run yet
+  state_.running = may_report_ = true;
+  pidfd_ = net::Fd(static_cast<int>(::syscall(SYS_pidfd_open, state_.pid, 0)));
+  if (!pidfd_) {
+    const int error = errno;
+    kill();
+    errno = error;
+    throw_errno("watch a node");
+  }
+  child_end.reset();
+  // If this fails, the process has already ended, and reap() will notice.
+  send_on_control(control_.get(), bytes.data(), bytes.size());
+}
+
+// Built-in nodes inherit the blocked signals, so Ctrl-C cannot end them abruptly.
+void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage& startup,
+                                const NodeCommand& command) const {
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (::getppid() != parent) ::_exit(1);
+  if (has_own_group_) ::setpgid(0, 0);
+  ::dup2(command.output, STDOUT_FILENO);
+  ::dup2(command.errors, STDERR_FILENO);
+  ::fcntl(control, F_SETFD, 0);
+  ::setenv(kControlFdVariable, std::to_string(control).c_str(), 1);
+  ::fcntl(notes_.fd(), F_SETFD, 0);
+  ::setenv(kWorkNotesVariable, std::to_string(notes_.fd()).c_str(), 1);
+  for (const auto& [name, value] : startup.environment) ::setenv(name.c_str(), value.c_str(), 1);
+  if (state_.user_program) prepare_user_program();
+  exec_words(command.words);
+  if (state_.node == 0 || !startup.place.agent.empty()) {
+    const char* error = std::strerror(errno);
+    std::fprintf(stderr, "hemiola: cannot start %s: %s\n", command.words[0].c_str(), error);
+  }
+  ::_exit(kCannotExecute);
+}
+
+void NodeProcess::watch(std::vector<pollfd>& fds) const {
+  fds.push_back({pidfd_.get(), POLLIN, 0});
+  if (may_report_) fds.push_back({control_.get(), POLLIN, 0});
+}
+
+void NodeProcess::read_reports() {
+  char bytes[4096];
+  while (may_report_) {
+    const ssize_t n = ::recv(control_.get(), bytes, sizeof bytes, MSG_DONTWAIT);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    may_report_ = n > 0;
+    if (n > 0) reports_.append({bytes, static_cast<size_t>(n)});
+  }
+}
+
+ProcessState NodeProcess::state() const {
+  ProcessState state = state_;
+  state.report = reports_.so_far();
+  state.suspended = is_suspended();
+  return state;
+}
+
+void NodeProcess::update() {
+  int wait_status = 0;
+  if (state_.running && ::waitpid(state_.pid, &wait_status, WNOHANG) == state_.pid)
+    record_end(wait_status);
+  read_reports();
+}
+
+void NodeProcess::record_end(int wait_status) {
+  state_.running = false;
+  state_.signal = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
+  state_.exit_code = state_.signal != 0 ? 128 + state_.signal : WEXITSTATUS(wait_status);
+  if (has_own_group_) ::kill(-state_.pid, SIGKILL);  // whatever a script has left running
+  read_reports();
+  may_report_ = false;
+  control_.reset();
+  pidfd_.reset();
+  // A stand-in, as on Ray, has no notes, and may have relayed those of the real node.
+  const LastWork work = notes_.read();
+  if (!work.items.empty() || work.loop_end > 0) reports_.append(encode_last_work(work));
+}
+
+bool NodeProcess::is_suspended() const {
+  siginfo_t info{};
+  const int how = WSTOPPED | WNOHANG | WNOWAIT;
+  return state_.running && ::waitid(P_PID, static_cast<id_t>(state_.pid), &info, how) == 0 &&
+         info.si_pid != 0;
+}
+
+void NodeProcess::request(Request request) {
+  if (state_.running) send_on_control(control_.get(), &request, sizeof request);
+}
+
+void NodeProcess::interrupt(int signal) {
+  if (!state_.running) return;
+  request(Request::end_job);
+  read_reports();
+  if (!state_.user_program || (reports_.so_far().joined && !reports_.so_far().outcome)) return;
+  state_.got_signal = true;
+  if (::kill(-state_.pid, signal) != 0) ::kill(state_.pid, signal);
+}
+
+void NodeProcess::kill() {
+  if (!state_.running) return;
+  state_.killed_by_supervisor = true;
+  ::kill(state_.pid, SIGKILL);
+  int wait_status = 0;
+  ::waitpid(state_.pid, &wait_status, 0);
+  record_end(wait_status);
+}
+
+}  // namespace hemiola

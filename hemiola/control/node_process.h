@@ -1,0 +1,74 @@
+// The process of a node, as its parent sees it: the supervisor, or the agent of its machine.
+//
+// A user program runs in a process group of its own, so that signals reach the children of a script
+// and these end with it. So does every node of an agent, where Ctrl-C must not stop the whole job.
+// The supervisor's built-in nodes stay in its group, where Ctrl-Z reaches them.
+#pragma once
+
+#include <poll.h>
+#include <sys/types.h>
+#include <unistd.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "hemiola/control/process_state.h"
+#include "hemiola/control/startup_message.h"
+#include "hemiola/control/work_notes.h"
+#include "hemiola/net/socket.h"
+
+namespace hemiola {
+
+struct NodeCommand {
+  std::vector<std::string> words;  // the executable and its arguments
+  int output = STDOUT_FILENO, errors = STDERR_FILENO;
+};
+
+class NodeProcess {
+ public:
+  // Each request is sent as one byte (net/leave_requests.h).
+  enum class Request : char { leave = 'l', leave_now = 'p', end_job = 'e' };
+
+  // Starts the process, which is killed if the calling process ends. Throws Error.
+  // REQUIRES: this process has no other thread.
+  NodeProcess(const StartupMessage& startup, const NodeCommand& command);
+  ~NodeProcess() { kill(); }
+
+  // Adds the descriptors that are readable when update() has something to do.
+  void watch(std::vector<pollfd>& fds) const;
+  // Reads its reports, and notices its end. Does not block.
+  void update();
+  ProcessState state() const;
+
+  void request(Request request);
+  // Asks the node to end the job. A user program that is not in the job reads no requests, so it is
+  // also sent `signal`.
+  void interrupt(int signal);
+  // Kills the process and waits for it.
+  void kill();
+
+ private:
+  [[noreturn]] void exec_in_child(int control, pid_t parent, const StartupMessage& startup,
+                                  const NodeCommand& command) const;
+  bool is_suspended() const;
+  void read_reports();
+  void record_end(int wait_status);
+
+  ProcessState state_;  // except for `report` and `suspended`
+  net::Fd control_;     // carries the start-up message and requests out, and reports in
+  net::Fd pidfd_;
+  NodeReports reports_;
+  WorkNotes notes_;
+  const bool has_own_group_;
+  bool may_report_ = false;  // the other end of the control connection is open
+};
+
+// Replaces this process. Returns only if the program cannot be started.
+void exec_words(std::vector<std::string> words);
+
+// Sends all bytes on a control connection (the socket between the supervisor and a node), unless
+// its other end is closed.
+void send_on_control(int fd, const void* data, size_t size);
+
+}  // namespace hemiola

@@ -1,0 +1,57 @@
+// Brings what the nodes print, and their events, to the launcher. Nobody waits for a slow reader.
+#pragma once
+
+#include <poll.h>
+
+#include "hemiola/control/messages.h"
+#include "hemiola/net/socket.h"
+
+namespace hemiola::fleet {
+
+// Leaves text that came from another machine only the control of its own line, for progress bars:
+// carriage returns, and erasing to the end of the line.
+std::string safe_for_terminal(std::string_view text);
+
+// Writes to a descriptor that other processes may share. It drops what is too much to keep.
+class WriteQueue {
+ public:
+  explicit WriteQueue(int fd) : fd_(fd) {}
+  void write(std::string_view bytes = {});
+  void drain() { write_while_ready(-1); }
+  void watch(std::vector<pollfd>& fds) const;
+
+ private:
+  void write_while_ready(int timeout_ms);
+
+  const int fd_;
+  std::string bytes_;
+};
+
+// The FIFOs that all nodes of a machine write to.
+class NodeOutput {
+ public:
+  // Throws Error.
+  explicit NodeOutput(const std::string& folder);
+
+  int output_fd() const { return output_.writer.get(); }
+  int errors_fd() const { return errors_.writer.get(); }
+  const std::string& events_file() const { return events_.path; }
+
+  void watch(std::vector<pollfd>& fds) const;
+  // A path on this machine, and the launcher's for the same files.
+  using Alias = std::pair<std::string, std::string>;
+  // What has been written since the last call, with the launcher's paths.
+  Printed take(const std::vector<Alias>& aliases);
+
+ private:
+  struct Fifo {
+    explicit Fifo(std::string at);
+    std::string read() const;
+    std::string path;
+    net::Fd reader, writer;
+  };
+  Fifo output_, errors_, events_;
+  std::string partial_event_;
+};
+
+}  // namespace hemiola::fleet

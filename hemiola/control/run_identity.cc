@@ -1,0 +1,49 @@
+#include "hemiola/control/run_identity.h"
+
+#include "hemiola/core/wire.h"
+#include "hemiola/unstable/io/file_store.h"
+
+namespace hemiola {
+
+std::string encode_run_identity(const Flags& flags) {
+  Writer out;
+  out.put_text(flags.run_folder).put_text(flags.run_id).put_text(flags.refusal);
+  out.put(flags.refusal_code);
+  const ResumeFlags& r = flags.resume;
+  out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
+  out.put(r.manifest_hash);
+  const Bytes bytes = std::move(out).take();
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+bool decode_run_identity(const std::string& text, Flags& flags) {
+  const Bytes bytes = Bytes::copy_of(text);
+  Reader in(bytes);
+  flags.run_folder = in.get_text();
+  flags.run_id = in.get_text();
+  flags.refusal = in.get_text();
+  flags.refusal_code = in.get<ErrorCode>();
+  ResumeFlags& r = flags.resume;
+  r.path = in.get_text();
+  r.epoch = in.get<uint32_t>();
+  r.planned_workers = in.get<uint32_t>();
+  r.number = in.get<uint32_t>();
+  r.last = in.get<uint32_t>();
+  r.manifest_hash = in.get<uint64_t>();
+  // The id becomes a part of paths.
+  return in.finished() && flags.run_id.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
+std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {
+  const std::string& shared = config.checkpoint.folder;
+  if (shared.empty()) return flags.run_folder + "/checkpoints";
+  if (flags.run_id.empty()) return shared;
+  // The job may have had another name when the run began.
+  const std::string ending = "-" + flags.run_id;
+  for (const std::string& name : names_in(shared)) {
+    if (name.ends_with(ending)) return shared + "/" + name;
+  }
+  return shared + "/" + config.name + ending;
+}
+
+}  // namespace hemiola

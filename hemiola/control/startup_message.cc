@@ -1,0 +1,131 @@
+#include "hemiola/control/startup_message.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+
+#include "hemiola/control/run_identity.h"
+#include "hemiola/control/this_process.h"
+#include "hemiola/control/user_command.h"
+#include "hemiola/core/wire.h"
+#include "hemiola/error.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kMaxMessageBytes = 1 << 24;
+constexpr const char* kMalformedMessage =
+    "the launcher's start-up message is malformed; the launcher and this program must have the "
+    "same version of Hemiola";
+
+void read_exactly(int fd, void* into, size_t size) {
+  char* at = static_cast<char*>(into);
+  while (size > 0) {
+    const ssize_t n = ::read(fd, at, size);
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) throw Error("the launcher did not send its start-up message");
+    at += n;
+    size -= static_cast<size_t>(n);
+  }
+}
+
+}  // namespace
+
+StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
+                                      const LaunchOptions& options) {
+  StartupMessage common{
+      config.named, flags, {}, config.name, config.cluster.nodes, !options.command.empty()};
+  if (common.user_program && runs_python(options.command)) {
+    const char* threads = std::getenv(kThreadCountVariable);
+    common.environment[kThreadCountVariable] = threads ? threads : "1";
+  }
+  return common;
+}
+
+StartupMessage startup_message_for(StartupMessage startup, const NodePlace& place,
+                                   uint32_t restarts) {
+  startup.place.self = place.self;
+  startup.place.joins_later = place.joins_later;
+  startup.place.precedes_job = place.precedes_job;
+  startup.place.instance = random_id();
+  if (place.joins_later) startup.flags.faults.throwing_step = 0;
+  // The variables of torchrun, with which a program chooses its GPU, for example.
+  Environment& variables = startup.environment;
+  variables["RANK"] = variables["LOCAL_RANK"] = std::to_string(place.self.value);
+  variables["WORLD_SIZE"] = variables["LOCAL_WORLD_SIZE"] = std::to_string(startup.nodes);
+  variables["HEMIOLA_RESTARTS"] = std::to_string(restarts);
+  return startup;
+}
+
+Bytes encode(const StartupMessage& startup) {
+  Writer w;
+  w.put(static_cast<uint32_t>(startup.settings.size()));
+  for (const auto& s : startup.settings) w.put_text(s.key).put_text(s.text).put_text(s.where);
+  const Flags& f = startup.flags;
+  w.put_text(encode_run_identity(f)).put(f.next_checkpoint);
+  w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
+  w.put_text(f.events_file);
+  w.put(f.faults);
+  const NodePlace& p = startup.place;
+  w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
+  w.put_text(p.agent)
+      .put_text(p.store_socket)
+      .put(p.joins_later)
+      .put(p.precedes_job)
+      .put(p.instance);
+  w.put_text(startup.name).put(startup.nodes).put(startup.user_program);
+  w.put(static_cast<uint32_t>(startup.environment.size()));
+  for (const auto& [name, value] : startup.environment) w.put_text(name).put_text(value);
+  return std::move(w).take();
+}
+
+StartupMessage decode_startup_message(const Bytes& bytes) {
+  StartupMessage startup;
+  Reader r(bytes);
+  for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
+    EngineConfig::Named& setting = startup.settings.emplace_back();
+    setting.key = r.get_text();
+    setting.text = r.get_text();
+    setting.where = r.get_text();
+  }
+  Flags& f = startup.flags;
+  const bool has_run = decode_run_identity(r.get_text(), f);
+  f.next_checkpoint = r.get<uint32_t>();
+  f.json = r.get<bool>();
+  f.quiet = r.get<bool>();
+  f.verbose = r.get<bool>();
+  f.terminal = r.get<bool>();
+  f.colour = r.get<bool>();
+  f.events_file = r.get_text();
+  f.faults = r.get<Faults>();
+  startup.place.self = r.get<NodeId>();
+  startup.place.listen = r.get_text();
+  startup.place.host = r.get_text();
+  startup.place.rendezvous = r.get_text();
+  startup.place.secret = r.get_text();
+  startup.place.agent = r.get_text();
+  startup.place.store_socket = r.get_text();
+  startup.place.joins_later = r.get<bool>();
+  startup.place.precedes_job = r.get<bool>();
+  startup.place.instance = r.get<uint64_t>();
+  startup.name = r.get_text();
+  startup.nodes = r.get<uint32_t>();
+  startup.user_program = r.get<bool>();
+  for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
+    const std::string name = r.get_text();
+    startup.environment[name] = r.get_text();
+  }
+  if (!has_run || !r.finished()) throw Error(kMalformedMessage);
+  return startup;
+}
+
+StartupMessage receive_startup_message(int fd) {
+  uint32_t size = 0;
+  read_exactly(fd, &size, sizeof size);
+  if (size > kMaxMessageBytes) throw Error(kMalformedMessage);
+  MutableBytes bytes(size);
+  read_exactly(fd, bytes.data(), size);
+  return decode_startup_message(std::move(bytes).freeze());
+}
+
+}  // namespace hemiola

@@ -1,0 +1,48 @@
+// The first message on a node's control connection to the supervisor. It contains the job's secret,
+// and is therefore not passed in arguments or environment variables.
+//
+// It is sent as its size in four bytes, followed by encode(startup). After it come single-byte
+// requests (net/leave_requests.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "hemiola/config/engine_config.h"
+#include "hemiola/config/flags.h"
+#include "hemiola/control/node_place.h"
+#include "hemiola/core/memory/bytes.h"
+#include "hemiola/unstable/launch.h"
+
+namespace hemiola {
+
+inline constexpr const char* kControlFdVariable = "HEMIOLA_CONTROL_FD";
+
+struct StartupMessage {
+  std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
+  Flags flags;
+  NodePlace place;
+  std::string name;    // of the job
+  uint32_t nodes = 1;  // how many there are at the start of the job
+
+  // These are needed to start the process, which on another machine its agent does.
+  bool user_program = false;
+  Environment environment;
+};
+
+// The fields that all processes of an attempt share, except for those of `place`.
+StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
+                                      const LaunchOptions& options);
+// Adds those of one process, with a new instance. `place` is as in Machines::start().
+StartupMessage startup_message_for(StartupMessage common, const NodePlace& place,
+                                   uint32_t restarts);
+
+Bytes encode(const StartupMessage& startup);
+// Throws Error if the bytes are not a start-up message.
+StartupMessage decode_startup_message(const Bytes& bytes);
+
+// Blocks until the whole message has arrived, and reads nothing beyond it. Throws Error.
+StartupMessage receive_startup_message(int fd);
+
+}  // namespace hemiola

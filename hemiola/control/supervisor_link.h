@@ -1,0 +1,42 @@
+// A node's end of the control connection to the supervisor. The descriptor is passed in
+// HEMIOLA_CONTROL_FD, so the node may also be a child of a script that the supervisor has started.
+#pragma once
+
+#include <exception>
+#include <utility>
+
+#include "hemiola/control/startup_message.h"
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola {
+
+class SupervisorLink {
+ public:
+  // Returns nullptr if no supervisor has started this process. Throws Error on a second call, or if
+  // the start-up message cannot be read, as when an earlier command of a script has consumed it.
+  //
+  // The call joins the job, unlike launcher_settings(). Until the node reports its outcome, the
+  // supervisor sends requests on fd() instead of signals, and treats any exit as a failure.
+  static SupervisorLink* of_this_process();
+
+  SupervisorLink(int fd, StartupMessage startup) : fd_(fd), startup_(std::move(startup)) {}
+
+  const StartupMessage& startup_message() const { return startup_; }
+  // It stays open until the process ends.
+  int fd() const { return fd_; }
+
+  // Reports the outcome. The supervisor takes a success as proof that the job's outputs are on
+  // disk, and ignores later outcomes.
+  void report(const JobOver& over);
+  // Reports an error that has kept the node from joining the job, or from completing it.
+  void report(const std::exception& error);
+  // This is no outcome, and may be called often and in any thread.
+  void report_advance();
+
+ private:
+  bool has_joined_ = false;  // of_this_process() has returned this object
+  const int fd_;
+  const StartupMessage startup_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,2 @@
+hemiola_folder(launcher agent runtime control record)
+hemiola_rarely_runs(launcher)

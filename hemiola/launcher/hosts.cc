@@ -1,0 +1,168 @@
+#include "hemiola/launcher/hosts.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+
+#include <filesystem>
+#include <sstream>
+
+#include "hemiola/control/node_process.h"
+#include "hemiola/control/output.h"
+#include "hemiola/control/this_process.h"
+#include "hemiola/control/user_command.h"
+#include "hemiola/net/hmac.h"
+#include "hemiola/unstable/core/text/failure_text.h"
+
+namespace hemiola::fleet {
+namespace {
+
+constexpr uint32_t kTriesOfHost = 3;
+
+std::vector<std::string> local_command(const LaunchOptions& options) {
+  std::vector<std::string> words = {options.program, "join", "-", "--"};
+  words.insert(words.end(), options.command.begin(), options.command.end());
+  return words;
+}
+
+// A host that lacks our working directory or our `hemiola` uses its home and its PATH.
+std::vector<std::string> ssh_command(const LaunchOptions& options, const std::string& host) {
+  std::vector<std::string> words;
+  std::istringstream ssh(options.ssh);
+  for (std::string word; ssh >> word;) words.push_back(word);
+  words.push_back(host);
+  words.push_back(
+      fmt::format(R"(exec sh -c 'cd "$0" 2>/dev/null; p=$1; shift; [ -x "$p" ] || p=hemiola; )"
+                  R"(exec "$p" join - -- "$@"' {} {})",
+                  shell_words({std::filesystem::current_path(), options.program}),
+                  shell_words(options.command)));
+  return words;
+}
+
+std::optional<net::SocketAddress> resolve_host(const std::string& name) try {
+  return net::resolve({.host = name.substr(name.rfind('@') + 1)}).front();
+} catch (const Error&) {
+  return std::nullopt;
+}
+
+}  // namespace
+
+Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& token,
+             const std::string& run_id, const std::string& own_host) {
+  const bool is_local = options.hosts.empty();
+  const std::vector<std::string> names = is_local ? std::vector{host_name()} : options.hosts;
+  for (uint32_t node = 0; node < nodes; ++node) {
+    const std::string& name = names[node % names.size()];
+    if (host_at(name) == size()) hosts_.push_back({{.token = token, .name = name}});
+    ++hosts_[host_at(name)].setup.slots;
+  }
+  bool are_loopback = true;
+  for (Host& host : hosts_) {
+    const auto address = resolve_host(is_local ? own_host : host.setup.name);
+    if (address) host.ip = net::Address::parse(address->text()).host;
+    are_loopback = are_loopback && address && address->is_local();
+  }
+  for (Host& host : hosts_) {
+    HostSetup& setup = host.setup;
+    const auto key =
+        net::hmac_sha256(net::bytes_of_text(token), net::bytes_of_text(run_id + setup.name));
+    setup.key = fmt::format("{:02x}", fmt::join(std::span(key).first(8), ""));
+    setup.listen =
+        net::Address{.host = is_local || are_loopback ? host.ip : "0.0.0.0", .port = options.port}
+            .text();
+    host.command = is_local ? local_command(options) : ssh_command(options, setup.name);
+  }
+}
+
+Hosts::~Hosts() {
+  for (Host& host : hosts_) stop(host);
+}
+
+// The child inherits the blocked signals, so that Ctrl-C does not end it.
+void Hosts::start(Host& host) const {
+  auto [own, other] = net::socket_pair();
+  const Bytes setup = encode_message(host.setup);
+  const auto size = static_cast<uint32_t>(setup.size());
+  send_on_control(own.get(), &size, sizeof size);
+  send_on_control(own.get(), setup.data(), size);
+  host.connection = std::move(own);
+  host.pid = ::fork();
+  if (host.pid != 0) return;
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  ::fcntl(other.get(), F_SETFL, 0);
+  ::dup2(other.get(), STDIN_FILENO);
+  ::dup2(other.get(), STDOUT_FILENO);
+  ::fcntl(errors_.second.get(), F_SETFL, 0);
+  ::dup2(errors_.second.get(), STDERR_FILENO);
+  exec_words(host.command);
+  print_notice(fmt::format("cannot start {}: {}", host.command[0], errno_text(errno)));
+  ::_exit(kFailedStatus);
+}
+
+void Hosts::stop(Host& host) {
+  host.connection.reset();
+  if (const pid_t pid = std::exchange(host.pid, 0); pid > 0) {
+    ::kill(pid, SIGKILL);
+    ::waitpid(pid, nullptr, 0);
+  }
+}
+
+void Hosts::watch(std::vector<pollfd>& fds) const {
+  fds.push_back({errors_.first.get(), POLLIN, 0});
+  for (const Host& host : hosts_) fds.push_back({host.connection.get(), POLLIN, 0});
+}
+
+void Hosts::serve(net::Connector& connector, Instant now) {
+  for (Host& host : hosts_) {
+    if (host.is_wanted && host.pid == 0 && now >= host.next_try) start(host);
+    while (host.connection) {
+      char byte = 0;
+      const ssize_t got = ::recv(host.connection.get(), &byte, 1, 0);
+      if (got < 0 && errno == EAGAIN) break;
+      if (got <= 0) on_detached(host_at(host.setup.name), now);
+      host.line += byte;
+      if (host.line.ends_with(kBridgeGreeting))
+        connector.accept(std::move(host.connection), host.setup.name, now);
+      if (byte == '\n') host.line.clear();
+    }
+  }
+  char text[16 << 10];
+  if (const ssize_t got = ::recv(errors_.first.get(), text, sizeof text, 0); got > 0)
+    std::fputs(safe_for_terminal({text, static_cast<size_t>(got)}).c_str(), stderr);
+}
+
+size_t Hosts::host_at(const std::string& address) const {
+  return std::ranges::find(hosts_, address, [](const Host& host) { return host.setup.name; }) -
+         hosts_.begin();
+}
+
+void Hosts::on_attached(size_t host) {
+  hosts_[host].is_attached = true;
+  hosts_[host].failures = 0;
+}
+
+void Hosts::on_detached(size_t index, Instant now) {
+  Host& host = hosts_[index];
+  stop(host);
+  host.is_attached = false;
+  host.next_try = now + milliseconds(125 << std::min(host.failures++, 6u));
+}
+
+bool Hosts::is_connecting() const {
+  return std::ranges::any_of(hosts_, [](const Host& host) {
+    return host.is_wanted && !host.is_attached && host.failures < kTriesOfHost;
+  });
+}
+
+std::vector<std::string> Hosts::unreachable() const {
+  std::vector<std::string> names;
+  for (const Host& host : hosts_) {
+    if (host.failures >= kTriesOfHost) names.push_back(host.setup.name);
+  }
+  return names;
+}
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,70 @@
+// The machines whose agents the launcher starts itself: those of --hosts, or its own.
+//
+//   launcher -- ssh -- bridge -- Unix socket -- agent
+//
+// The channel passes through ssh, because the hosts may be unable to connect to the launcher. The
+// *bridge*, `hemiola join -`, reads a HostSetup, starts the agent unless it is running, and copies
+// bytes. So the agent outlives both ssh and the launcher.
+#pragma once
+
+#include <poll.h>
+#include <sys/types.h>
+
+#include "hemiola/control/messages.h"
+#include "hemiola/net/connector.h"
+#include "hemiola/unstable/launch.h"
+
+namespace hemiola::fleet {
+
+// The bridge's first bytes, which a login script's may precede.
+inline constexpr std::string_view kBridgeGreeting = "\x01hemiola bridge\n";
+
+class Hosts {
+ public:
+  // Divides `nodes` among the hosts. `own_host` is the address at which the launcher listens.
+  Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& token,
+        const std::string& run_id, const std::string& own_host);
+  ~Hosts();
+  Hosts(const Hosts&) = delete;
+  Hosts& operator=(const Hosts&) = delete;
+
+  void watch(std::vector<pollfd>& fds) const;
+  // Keeps a bridge running for each host, and gives their connections to `connector`.
+  void serve(net::Connector& connector, Instant now);
+
+  // The host from which a connection with this address comes, or size().
+  size_t host_at(const std::string& address) const;
+  size_t size() const { return hosts_.size(); }
+  // What its name resolves to here; empty for an alias of ssh.
+  const std::string& ip_of(size_t host) const { return hosts_[host].ip; }
+  void on_attached(size_t host);
+  void on_detached(size_t host, Instant now);
+  // Its agent was refused, so it gets no other.
+  void give_up(size_t host) { hosts_[host].is_wanted = false; }
+
+  // Whether some host is neither attached nor has failed repeatedly.
+  bool is_connecting() const;
+  std::vector<std::string> unreachable() const;
+
+ private:
+  struct Host {
+    HostSetup setup;
+    std::vector<std::string> command;
+    std::string ip;
+    pid_t pid = 0;       // of ssh or the bridge
+    net::Fd connection;  // until the greeting has arrived
+    std::string line;
+    bool is_attached = false, is_wanted = true;
+    uint32_t failures = 0;  // in a row
+    Instant next_try;
+  };
+
+  void start(Host& host) const;
+  static void stop(Host& host);
+
+  std::vector<Host> hosts_;
+  // The reader and the writer of ssh's standard error, which carries that of the hosts.
+  const std::pair<net::Fd, net::Fd> errors_ = net::socket_pair();
+};
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,262 @@
+#include "hemiola/launcher/job_policy.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/unstable/core/text/human.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kMaxLossesBeforeBegin = 3;
+// Nodes that have not met cannot remove a suspended one.
+constexpr Duration kMaxSuspensionBeforeBegin = seconds(3);
+constexpr Duration kJoinWarningTime = seconds(300);
+constexpr const char* kHowToJoin = "call join() or use Hemiola's adapter for your framework";
+
+bool reports_job_failure(const ProcessState& p) {
+  return p.ending() == Ending::failed || p.ending() == Ending::unavailable;
+}
+
+void track(std::optional<Instant>& since, bool holds, Instant now) {
+  since = holds ? std::optional(since.value_or(now)) : std::nullopt;
+}
+
+bool has_lasted(std::optional<Instant> since, Duration time, Instant now) {
+  return since && now - *since >= time;
+}
+
+Duration delay_after(uint32_t failures) {
+  if (failures <= 1) return {};
+  return std::min(Duration{JobPolicy::kMinDelay.ns << std::min(failures - 2, 16u)},
+                  JobPolicy::kMaxDelay);
+}
+
+}  // namespace
+
+bool JobPolicy::is_proven(const ProcessState& p) const {
+  return p.report.advanced || (p.precedes_job && p.node < options_.nodes);
+}
+
+bool JobPolicy::is_member(const ProcessState& p) const {
+  return membership_ ? membership_->has(NodeId{p.node}, p.instance) : is_proven(p);
+}
+
+// Before the job has begun, replacements alone do not keep it alive: they may not find each other.
+bool JobPolicy::is_active(const ProcessState& p) const {
+  return p.ending() == Ending::none && is_member(p) && (has_begun_ || !p.joins_later);
+}
+
+bool JobPolicy::needs_membership(std::span<const ProcessState> processes) const {
+  return !unresolved_.empty() || std::ranges::any_of(processes, [this](const ProcessState& p) {
+    return !is_active(p) || !p.report.advanced || p.suspended;
+  });
+}
+
+void JobPolicy::on_removed(uint32_t node) {
+  nodes_[node].is_wanted = false;
+  nodes_[node].restart_at.reset();
+}
+
+bool JobPolicy::awaits_restart(uint32_t node) const {
+  return nodes_.contains(node) && nodes_.at(node).restart_at;
+}
+
+JobPolicy::Actions JobPolicy::update(std::span<const ProcessState> processes,
+                                     const std::optional<Membership>& stored, Instant now) {
+  membership_ = stored && stored->participants() > 0 ? stored : std::nullopt;
+  has_begun_ = has_begun_ || membership_;
+  for (const ProcessState& p : processes) observe(p, now);
+  for (const ProcessState& p : processes) {
+    if (!p.running) on_end(p, now);
+  }
+  std::erase_if(unresolved_,
+                [this](const ProcessState& p) { return !has_failed_ && !is_member(p); });
+
+  Actions actions;
+  const auto& suspect = blame_.suspect();
+  const auto is_spared = [&](const ProcessState& p) {
+    return is_active(p) && !suspect->nodes.contains(p.node);
+  };
+  if (suspect && suspect->is_confirmed() && success_ == Ending::none && signal_ == 0 &&
+      (suspect->keeps_recurring() || std::ranges::none_of(processes, is_spared))) {
+    actions.stop_job = !std::exchange(has_failed_, true);
+    blame_.on_job_failed();
+  }
+  track(ending_since_, !can_go_on(processes, now), now);
+  for (const ProcessState& p : processes) {
+    if (p.running && should_kill(p, now)) actions.kill.push_back(p.node);
+  }
+  if (!is_ending()) restart_nodes(processes, now, actions);
+
+  const bool is_overdue =
+      never_joined_ > 0 || has_lasted(nodes_[0].since.started, kJoinWarningTime, now);
+  if (is_overdue && options_.nodes > 1 && std::exchange(may_warn_of_no_join_, false)) {
+    actions.notices.push_back(
+        never_joined_ > 0
+            ? fmt::format("warning: the program has not joined the job, so its {} processes work "
+                          "separately; to train one model, {}",
+                          options_.nodes, kHowToJoin)
+            : fmt::format("the program has not joined the job after {}; unless it is still "
+                          "loading, {}",
+                          human_seconds(kJoinWarningTime.seconds()), kHowToJoin));
+  }
+  return actions;
+}
+
+void JobPolicy::observe(const ProcessState& p, Instant now) {
+  Times& since = nodes_[p.node].since;
+  if (p.report.advanced && !since.advanced && p.joins_later && !ending_since_) blame_.on_recovery();
+  track(since.started, true, now);
+  track(since.joined, p.report.joined, now);
+  track(since.advanced, p.report.advanced, now);
+  track(since.suspended, p.suspended, now);
+  track(since.reported, p.report.outcome.has_value(), now);
+
+  const Ending ending = p.ending();
+  if (ending == Ending::finished || ending == Ending::failed_after_job) success_ = Ending::finished;
+  if (ending == Ending::stopped && is_member(p)) success_ = Ending::stopped;
+  has_begun_ = has_begun_ || p.report.advanced || success_ == Ending::finished;
+  if (p.report.joined || !p.user_program) may_warn_of_no_join_ = false;
+  if (p.got_signal && is_member(p)) has_signalled_program_ = true;
+}
+
+void JobPolicy::on_end(const ProcessState& p, Instant now) {
+  const Ending ending = p.ending();
+  Node& node = nodes_[p.node];
+  const Times since = std::exchange(node.since, {});
+  node.longest_start = std::max(node.longest_start, since.joined.value_or(now) - *since.started);
+  if ((has_begun_ && is_proven(p)) || ending == Ending::finished ||
+      !p.report.last_work.items.empty())
+    blame_.on_end(p, is_proven(p), *since.started, since.reported.value_or(now));
+  if (ending == Ending::never_joined && !has_begun_) {
+    ++never_joined_;
+    return;
+  }
+  if (p.is_graceful() && (has_begun_ || !options_.survives || is_ending())) return;
+
+  const bool was_useful = has_lasted(since.advanced, kStableTime, since.reported.value_or(now));
+  node.failures = was_useful ? 1 : node.failures + 1;
+  node.notice = p.end_message();
+  if (node.is_wanted) node.restart_at = now + delay_after(node.failures);
+
+  const bool is_needed = !has_begun_ && p.node < options_.nodes;
+  const bool is_fatal = ending == Ending::failed_after_job ||
+                        (!options_.survives && ending != Ending::dismissed) ||
+                        (is_needed && (!node.is_wanted || p.is_fault() || reports_job_failure(p) ||
+                                       node.failures >= kMaxLossesBeforeBegin));
+  has_failed_ = has_failed_ || is_fatal;
+  if (is_fatal) blame_.on_job_failed();
+  if (is_fatal || (has_begun_ && is_member(p))) {
+    std::erase_if(unresolved_, [&](const ProcessState& other) { return other.node == p.node; });
+    unresolved_.push_back(p);
+  }
+}
+
+bool JobPolicy::can_go_on(std::span<const ProcessState> processes, Instant now) const {
+  if (has_failed_ || success_ != Ending::none) return false;
+  if (never_joined_ > 0 && !has_begun_) return never_joined_ < options_.nodes;
+  const auto ends_job = [this](const auto& p) { return is_member(p) && reports_job_failure(p); };
+  if (std::ranges::any_of(processes, ends_job) || std::ranges::any_of(unresolved_, ends_job))
+    return false;
+  // Suspended members cannot remove a failed one. If none has failed, the user has paused the job.
+  return std::ranges::any_of(processes, [&](const ProcessState& p) {
+    return is_active(p) && (unresolved_.empty() ||
+                            !has_lasted(nodes_.at(p.node).since.suspended, options_.patience, now));
+  });
+}
+
+// Whether a process outside the running job only keeps its node from being started again.
+bool JobPolicy::lingers(const ProcessState& p, Instant now) const {
+  const Node& node = nodes_.at(p.node);
+  if (p.ending() == Ending::threw) return has_lasted(node.since.reported, kExitTime, now);
+  // This grows with each process that exceeds it, so a program that only loads slowly gets through.
+  const Duration start_limit = options_.hang_limit + node.longest_start + node.longest_start;
+  return has_lasted(node.since.suspended, options_.hang_limit, now) ||
+         (!p.report.joined && has_lasted(node.since.started, start_limit, now));
+}
+
+bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
+  if (kills_all_) return true;
+  const Times& since = nodes_.at(p.node).since;
+  const Duration patience = options_.patience + kGrace;
+  if (p.user_program && p.is_graceful() && success_ != Ending::none && !has_failed_) {
+    return has_lasted(since.suspended, patience, now);  // the rest of its program may take any time
+  }
+  if (!ending_since_) {
+    if (!p.is_graceful() && has_lasted(since.reported, patience, now)) return true;
+    if (has_begun_) return !is_member(p) && lingers(p, now);
+    return options_.survives && (p.report.joined || !p.user_program) &&
+           has_lasted(since.suspended, kMaxSuspensionBeforeBegin, now);
+  }
+  const bool may_be_saving = p.report.finishing || (is_member(p) && (has_begun_ || p.got_signal));
+  if (may_be_saving && !has_lasted(since.suspended, kGrace, now))
+    return has_lasted(ending_since_, patience, now);
+  return (membership_ && !is_member(p) && !is_proven(p)) || has_lasted(ending_since_, kGrace, now);
+}
+
+void JobPolicy::restart_nodes(std::span<const ProcessState> processes, Instant now,
+                              Actions& actions) {
+  const bool may_start = !has_begun_ || std::ranges::any_of(processes, [this](const auto& p) {
+    return is_active(p) && is_proven(p);
+  });
+  for (auto& [number, node] : nodes_) {
+    std::string plan;
+    if (node.restart_at && !may_start) {
+      plan = "; it will be started again when the job advances";
+    } else if (node.restart_at && *node.restart_at > now) {
+      plan = "; it will be started again in " + human_seconds((*node.restart_at - now).seconds());
+    } else if (std::exchange(node.restart_at, std::nullopt)) {
+      plan = "; started again";
+      actions.start.push_back(number);
+    }
+    if (!node.notice.empty()) actions.notices.push_back(std::exchange(node.notice, {}) + plan);
+  }
+}
+
+std::optional<Blame::Verdict> JobPolicy::verdict() const {
+  if (kills_all_ && success_ == Ending::none) return std::nullopt;
+  std::vector<ProcessState> ends = unresolved_;
+  std::erase_if(ends, [this](const ProcessState& p) {
+    return success_ != Ending::none && p.ending() != Ending::failed_after_job &&
+           !(p.ending() == Ending::failed && is_proven(p));
+  });
+  return blame_.verdict(std::move(ends), success_);
+}
+
+JobPolicy::Result::Restart JobPolicy::restart() const {
+  using enum Result::Restart;
+  const auto any = [this](const auto& holds) { return std::ranges::any_of(unresolved_, holds); };
+  if (signal_ != 0 || success_ != Ending::none) return no;
+  if (!options_.survives || blame_.is_common_mistake() || (has_failed_ && has_begun_)) {
+    // No second node can show whether a crash was the machine's fault.
+    const bool may_be_accident = options_.nodes == 1 && has_begun_ && any([](const auto& p) {
+                                   return !p.report.outcome && p.exit_code > 128;
+                                 });
+    return options_.replaces_only_node && may_be_accident ? only_from_checkpoint : no;
+  }
+  if (any([](const auto& p) { return p.reported(ErrorCode::state_lost); })) return yes;
+  if (has_failed_ || any([](const auto& p) { return p.ending() == Ending::failed; })) return no;
+  // Only another attempt can tell a deadly work item from a coincidence.
+  if (!any(reports_job_failure) || (blame_.suspect() && blame_.suspect()->ends > 1)) return yes;
+  // The supervisor may know of a checkpoint that the nodes could not see.
+  const bool lacks_rows = any([](const auto& p) { return p.reported(ErrorCode::rows_lost); });
+  return lacks_rows ? only_from_checkpoint : no;
+}
+
+JobPolicy::Result JobPolicy::result() const {
+  if (const auto failure = verdict()) {
+    const bool was_cut_short =
+        signal_ != 0 && success_ == Ending::finished && failure->exit_code == kRetryStatus;
+    return {was_cut_short ? kStoppedEarlyStatus : failure->exit_code, failure->failures, restart()};
+  }
+  if (success_ == Ending::stopped) return {kStoppedEarlyStatus};
+  if (has_signalled_program_) return {128 + signal_};
+  if (success_ == Ending::finished || never_joined_ >= options_.nodes) return {kDoneStatus};
+  if (kills_all_ || (signal_ != 0 && !has_begun_)) return {kStoppedEarlyStatus};
+  return {kRetryStatus, {{ErrorCode::unavailable, "no node of the job is left"}}, restart()};
+}
+
+}  // namespace hemiola

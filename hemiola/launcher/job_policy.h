@@ -1,0 +1,130 @@
+// All of the supervisor's decisions: which nodes to start, which processes to kill, and how the job
+// ends. No I/O and no clock.
+//
+//  - Until the job has begun it needs every node, so an error on one of them ends it.
+//  - From then on the end of a process costs only its node, which is started again without limit.
+//  - The members decide whether the job goes on. A failure that one of them reports is the job's
+//    only for as long as the others have not removed that member.
+//  - A process that may be saving is killed only after `patience`, or after a second signal.
+//  - A process that hangs or is suspended outside the job is replaced after `hang_limit`.
+//
+// Replacements could keep a hopeless job alive for ever. So they start only while a *proven* member
+// runs, one that has begun the job or has advanced it, and the job fails when one work item has
+// ended a process of every node that is left, or keeps ending those of several.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/control/process_state.h"
+#include "hemiola/core/membership.h"
+#include "hemiola/events.h"
+#include "hemiola/launcher/blame.h"
+
+namespace hemiola {
+
+// Decides for one attempt, which lasts from the start of all nodes until no process runs.
+class JobPolicy {
+ public:
+  // A node is started again at once, and then after delays that double between these bounds. They
+  // begin anew after a process has advanced the job and then lasted for kStableTime.
+  static constexpr Duration kMinDelay = milliseconds(250), kMaxDelay = seconds(60);
+  static constexpr Duration kStableTime = seconds(10);
+  // When the job ends, a process that is not saving has this long to report or to wake up.
+  static constexpr Duration kGrace = milliseconds(1500);
+  // A process whose program has thrown saves nothing, and has this long for its exit handlers.
+  static constexpr Duration kExitTime = seconds(5);
+
+  struct Options {
+    uint32_t nodes = 1;    // at the start
+    bool survives = true;  // the job can continue without a node
+    Duration patience, hang_limit;
+    bool replaces_only_node = false;  // from its checkpoint, if a signal has ended it
+  };
+
+  struct Actions {
+    std::vector<uint32_t> start, kill;  // nodes
+    bool stop_job = false;              // ask all processes to save and end
+    std::vector<std::string> notices;
+  };
+
+  struct Result {
+    enum class Restart : uint8_t { no, only_from_checkpoint, yes };
+    int exit_code = kDoneStatus;  // unless the job is restarted
+    std::vector<RunFailed> failures = {};
+    Restart restart = Restart::no;
+    bool was_false_start = false;  // a machine kept the job from beginning, so nothing was lost
+  };
+
+  // The caller starts the first process of each node. `history` must outlive this object.
+  JobPolicy(Options options, FailureHistory& history)
+      : options_(options), blame_(options.nodes, history) {}
+
+  // `processes` are those that run, and those that have ended or failed to start since the last
+  // call: at most one per node. `stored` was read after them, and is empty if it is unknown. It may
+  // be that of the last call unless needs_membership().
+  Actions update(std::span<const ProcessState> processes, const std::optional<Membership>& stored,
+                 Instant now);
+  bool needs_membership(std::span<const ProcessState> processes) const;
+
+  void on_signal(int signal) { signal_ = signal; }
+  void on_second_signal() { kills_all_ = true; }
+  // The user adds a node, which the caller starts, or takes one out of the job.
+  void on_added(uint32_t node) { nodes_.erase(node); }
+  void on_removed(uint32_t node);
+
+  bool has_begun() const { return has_begun_; }
+  bool is_ending() const { return signal_ != 0 || ending_since_; }
+  bool awaits_restart(uint32_t node) const;
+  // The attempt is over when no process runs and is_ending().
+  Result result() const;
+
+ private:
+  // When its process was first seen in each condition.
+  struct Times {
+    std::optional<Instant> started, joined, advanced, suspended, reported;
+  };
+  struct Node {
+    Times since;
+    bool is_wanted = true;
+    uint32_t failures = 0;  // in a row
+    std::optional<Instant> restart_at;
+    std::string notice;      // of its last end, until it is clear that the job goes on
+    Duration longest_start;  // that its earlier processes have spent before joining
+  };
+
+  bool is_proven(const ProcessState& p) const;
+  bool is_member(const ProcessState& p) const;
+  bool is_active(const ProcessState& p) const;
+
+  void observe(const ProcessState& p, Instant now);
+  void on_end(const ProcessState& p, Instant now);
+  bool can_go_on(std::span<const ProcessState> processes, Instant now) const;
+  bool lingers(const ProcessState& p, Instant now) const;
+  bool should_kill(const ProcessState& p, Instant now) const;
+  void restart_nodes(std::span<const ProcessState> processes, Instant now, Actions& actions);
+
+  std::optional<Blame::Verdict> verdict() const;
+  Result::Restart restart() const;
+
+  const Options options_;
+  Blame blame_;
+  std::map<uint32_t, Node> nodes_;
+  std::optional<Membership> membership_;  // empty unless it is known and has members
+  bool has_begun_ = false;
+  bool has_failed_ = false;              // for good, whatever the members do
+  Ending success_ = Ending::none;        // or finished or stopped
+  std::optional<Instant> ending_since_;  // reset if the members go on after all
+  int signal_ = 0;
+  bool kills_all_ = false, has_signalled_program_ = false;
+
+  uint32_t never_joined_ = 0;  // nodes whose program has succeeded without the job
+  bool may_warn_of_no_join_ = true;
+
+  std::vector<ProcessState> unresolved_;  // ends that the job has not got over; one per node
+};
+
+}  // namespace hemiola

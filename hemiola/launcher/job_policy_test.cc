@@ -1,0 +1,391 @@
+// Runs the policy against a model of a job under random faults. The oracle knows what has really
+// happened to each process, while the policy sees only what a supervisor would.
+#include "hemiola/launcher/job_policy.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <csignal>
+#include <functional>
+#include <ranges>
+
+#include "hemiola/core/environment_for_test.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+namespace {
+
+constexpr Duration kHangLimit = seconds(60);
+
+// What happens to the job after a period in which single nodes fail.
+enum class Fate {
+  finishes,
+  is_stopped,
+  fails_after_job,
+  fails_after_training,
+  is_lost_after_training,
+  is_stopped_after_training,
+  has_too_few_nodes,
+  reports_error,
+  all_crash,
+  leader_crashes,  // in work that has no name, and so slowly that replacements arrive in time
+  deadly_item,
+  preempted,
+  count
+};
+
+// The negative controls falsify what the policy sees or decides.
+struct Tampering {
+  std::function<void(ProcessState&)> sight = [](ProcessState&) {};
+  std::function<void(JobPolicy::Actions&)> actions = [](JobPolicy::Actions&) {};
+  Duration patience = seconds(600), hang_limit = kHangLimit;
+};
+
+class ModelJob {
+ public:
+  ModelJob(uint64_t seed, Tampering tampering) : random_(seed), tampering_(std::move(tampering)) {}
+
+  // Returns the first violation, or "".
+  std::string run() {
+    JobPolicy::Result result;
+    int attempts = 0;
+    do {
+      result = run_attempt();
+      ++attempts;
+    } while (flaw_.empty() && result.restart == JobPolicy::Result::Restart::yes &&
+             history_.allows_restart(false));
+    constexpr int kCodes[] = {0, 130, 7, 7, 75, 130, 75, 1, 7, 7, 1, 75};
+    require(result.exit_code == kCodes[static_cast<int>(fate_)], "wrong exit code");
+    require(attempts == 1 || fate_ >= Fate::all_crash, "needless restart");
+    const bool is_named = !result.failures.empty() &&
+                          result.failures[0].text.find("the deadly item") != std::string::npos;
+    require(is_named == (fate_ == Fate::deadly_item), "item not named");
+    return flaw_;
+  }
+
+ private:
+  static constexpr Duration kTick = milliseconds(250);
+  static constexpr uint64_t kLastLoopEnd = 9;
+
+  struct Process : ProcessState {
+    bool is_member = false;
+    std::optional<Instant> advanced_at = {}, exits_at = {};
+    int final_code = 0;
+    std::optional<Instant> kill_due = {};  // it will neither take part nor exit
+  };
+  struct Retry {
+    Duration delay;  // after the next failure
+    std::optional<Instant> due;
+  };
+
+  void require(bool holds, const char* flaw) {
+    if (!holds && flaw_.empty()) flaw_ = flaw;
+  }
+
+  JobPolicy::Result run_attempt() {
+    policy_.emplace(JobPolicy::Options{nodes_, true, tampering_.patience, tampering_.hang_limit},
+                    history_);
+    retries_.clear();
+    require(std::exchange(common_crashes_, 0) < 2, "needless restart");
+    is_over_ = false;
+    for (uint32_t n = 0; n < nodes_; ++n) start(n, false);
+    store_membership();
+    fate_at_ = now_ + seconds(random_.uniform(5, 400));
+    while (flaw_.empty() && !(processes_.empty() && policy_->is_ending())) {
+      now_ = now_ + kTick;
+      supervise();
+      if (!is_over_) admit_and_remove();
+      if (!is_over_) now_ < fate_at_ ? train() : meet_fate();
+      for (auto& [node, p] : processes_) {
+        if (p.running && p.exits_at && now_ >= *p.exits_at) exit(p, p.final_code);
+        require(now_ >= fate_at_ || !p.running || !p.kill_due || now_ < *p.kill_due, "lingers");
+        if (is_over_ && !p.is_member && is_working(p) && random_.chance(0.2)) exit(p, 3);
+      }
+      require(now_ < fate_at_ + seconds(5000), "endless");
+    }
+    require(now_ >= fate_at_, "one node has ended the job");
+    return policy_->result();
+  }
+
+  void supervise() {
+    std::vector<ProcessState> seen;
+    for (const auto& [node, p] : processes_) tampering_.sight(seen.emplace_back(p));
+    if (policy_->needs_membership(seen)) last_read_ = membership_;
+    JobPolicy::Actions actions = policy_->update(seen, last_read_, now_);
+    tampering_.actions(actions);
+    std::erase_if(processes_, [](const auto& entry) { return !entry.second.running; });
+    if (actions.stop_job && !members().empty()) end_job(kStoppedEarlyStatus);
+    for (const uint32_t node : actions.kill) {
+      Process& p = processes_.at(node);
+      require(p.kill_due || p.ending() == Ending::threw || (!p.is_member && !p.report.outcome),
+              "killed while saving");
+      p.killed_by_supervisor = true;
+      exit(p, 128 + SIGKILL);
+    }
+    for (const uint32_t node : actions.start) {
+      const auto due = std::exchange(retries_[node].due, std::nullopt);
+      require(!processes_.contains(node) && !is_over_, "needless start");
+      require(now_ >= fate_at_ || (due && now_ >= *due), "early start");
+      start(node, true);
+    }
+    for (const auto& [node, retry] : retries_) {
+      require(now_ >= fate_at_ || !retry.due || now_ < *retry.due + seconds(5), "late start");
+    }
+  }
+
+  void start(uint32_t node, bool later) {
+    processes_[node] = {{.node = node,
+                         .instance = ++counter_,
+                         .host = node % 2 ? "host" : "",
+                         .user_program = true,
+                         .joins_later = later,
+                         .precedes_job = !later,
+                         .report = {.joined = !later},
+                         .running = true},
+                        !later};
+  }
+
+  void exit(Process& p, int code) {
+    p.running = false;
+    p.exit_code = code;
+    if (code == 7 && p.report.advanced) ++common_crashes_;
+    Retry& retry = retries_[p.node];
+    retry.due = now_ + retry.delay;
+    retry.delay = std::clamp(retry.delay + retry.delay, JobPolicy::kMinDelay, JobPolicy::kMaxDelay);
+  }
+
+  // The process then saves for a while.
+  void report(Process& p, int status, int code) {
+    p.report.outcome = {.status = status};
+    p.report.joined = p.report.finishing = true;
+    p.exits_at = now_ + seconds(random_.chance(0.5) ? 0 : random_.uniform(0, 30));
+    p.final_code = code;
+  }
+
+  static bool is_working(const Process& p) { return p.running && !p.report.outcome && !p.kill_due; }
+
+  std::vector<Process*> members() {  // by seniority
+    std::vector<Process*> all;
+    for (auto& [node, p] : processes_) {
+      if (p.is_member && is_working(p)) all.push_back(&p);
+    }
+    std::ranges::sort(all, {}, [](const Process* p) { return p->instance; });
+    return all;
+  }
+
+  void store_membership() {
+    membership_.members.clear();
+    for (const Process* p : members())
+      membership_.members.push_back({.node = NodeId{p->node}, .instance = p->instance});
+  }
+
+  void admit_and_remove() {
+    if (members().empty() || (now_ < fate_at_ && random_.chance(0.2))) return;
+    for (auto& [node, p] : processes_) {
+      const bool is_repaired = now_ >= fate_at_ && fate_ < Fate::reports_error;
+      if (is_working(p) && (node != broken_node_ || is_repaired) && random_.chance(0.1))
+        p.is_member = p.report.joined = true;
+    }
+    store_membership();
+  }
+
+  void fail_somehow(Process& p) {
+    if (p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime) retries_[p.node] = {};
+    p.report.last_work.loop_end = kLastLoopEnd - 1;
+    if (p.is_member && random_.chance(0.8))
+      p.report.last_work.items = {{std::to_string(++counter_), ""}};
+    constexpr int kCodes[] = {0, 1, 75, 127, 130, 134, 137, 139, 143, 255};
+    constexpr int kStatuses[] = {kFailedStatus, kRetryStatus, kFencedStatus,
+                                 kNodeOnlyFailureStatus};
+    if (now_ + kHangLimit + seconds(5) < fate_at_ && random_.chance(0.05)) {  // its host goes dark
+      p.suspended = true;
+      p.kill_due = now_ + kHangLimit + seconds(5);
+      if (p.advanced_at) retries_[p.node] = {};
+      return;
+    }
+    if (random_.chance(0.6)) return exit(p, kCodes[random_.below(std::size(kCodes))]);
+    report(p, kStatuses[random_.below(std::size(kStatuses))], 1);
+    if (p.ending() == Ending::threw) p.kill_due = now_ + JobPolicy::kExitTime + seconds(5);
+  }
+
+  void train() {
+    for (auto& [node, p] : processes_) {
+      if (!is_working(p)) continue;
+      if (p.is_member && !std::exchange(p.report.advanced, true)) p.advanced_at = now_;
+      const bool is_dispensable = std::ranges::any_of(
+          members(), [self = &p](const Process* m) { return m != self && m->report.advanced; });
+      if (is_dispensable && random_.chance(p.is_member ? 0.01 : 0.05)) fail_somehow(p);
+    }
+  }
+
+  void end_job(int status) {
+    store_membership();
+    for (Process* p : members()) {
+      p->report.last_work = {.loop_end = kLastLoopEnd, .in_collective = true};
+      report(*p, status, status);
+    }
+    is_over_ = true;
+  }
+
+  // The leader ends with `code` once another member can outlive it. Returns whether it has.
+  bool end_leader(const LastWork& work, int code) {
+    const std::vector<Process*> all = members();
+    for (Process* p : all) p->report.advanced = true;
+    if (has_ended_leader_ || all.size() < 2) return has_ended_leader_;
+    all.front()->report.last_work = work;
+    exit(*all.front(), code);
+    return has_ended_leader_ = true;
+  }
+
+  void finish_without_leader(int code, bool in_collective = false) {
+    if (!end_leader({.loop_end = kLastLoopEnd, .in_collective = in_collective}, code)) return;
+    if (random_.chance(0.9)) return;  // a replacement may arrive in time
+    if (fate_ == Fate::is_stopped_after_training) policy_->on_signal(SIGTERM);
+    end_job(kDoneStatus);
+  }
+
+  void meet_fate() {
+    const std::vector<Process*> all = members();
+    if (all.empty()) return;
+    Process& leader = *all.front();
+    switch (fate_) {
+      case Fate::is_stopped:
+        policy_->on_signal(SIGTERM);
+        if (all.size() > 1) fail_somehow(leader);
+        return end_job(kStoppedEarlyStatus);
+      case Fate::fails_after_training:
+        return finish_without_leader(7);
+      case Fate::is_lost_after_training:
+      case Fate::is_stopped_after_training:
+        return finish_without_leader(128 + SIGKILL);
+      case Fate::has_too_few_nodes:
+        if (all.size() < nodes_) return;
+        if (std::ranges::any_of(all, [](auto* p) { return !p->report.advanced; })) return train();
+        end_leader({{{"a harmless item", ""}}}, 128 + deadly_signal_);
+        return end_job(kRetryStatus);
+      case Fate::fails_after_job:
+        end_job(kDoneStatus);
+        leader.final_code = 7;
+        return;
+      case Fate::reports_error:
+        return end_job(kFailedStatus);
+      case Fate::all_crash:
+        for (Process* p : all) exit(*p, 7);
+        return;
+      case Fate::leader_crashes:
+        if (now_.ns % seconds(100).ns == 0) exit(leader, 7);
+        return;
+      case Fate::deadly_item:
+        for (Process* p : all) p->report.advanced = true;  // with other items
+        if (now_.ns % item_time_.ns != 0) return;
+        for (Process* p : all) {
+          if (p->node == spared_node_) continue;
+          p->report.last_work.items = {{"the deadly item", ""}};
+          return exit(*p, 128 + deadly_signal_);
+        }
+        return;
+      case Fate::preempted:
+        ++counter_;
+        for (Process* p : all) {
+          p->report.last_work.items = {{std::to_string(counter_), ""}};
+          exit(*p, 128 + SIGKILL);
+        }
+        return;
+      default:
+        return finish_without_leader(7, true);
+    }
+  }
+
+  Random random_;
+  const Tampering tampering_;
+  const Fate fate_ = static_cast<Fate>(random_.below(static_cast<uint64_t>(Fate::count)));
+  const uint32_t nodes_ = 2 + static_cast<uint32_t>(random_.below(5));
+  const uint64_t broken_node_ = random_.below(2 * nodes_);  // its replacements never join
+  const Duration item_time_ = random_.chance(0.5) ? kTick : seconds(100);
+  const int deadly_signal_ = random_.chance(0.5) ? SIGKILL : SIGSEGV;
+  const uint64_t spared_node_ = 3 + random_.below(3);  // it is never given the deadly item
+  FailureHistory history_;
+  std::optional<JobPolicy> policy_;
+  std::map<uint32_t, Process> processes_;
+  std::map<uint32_t, Retry> retries_;
+  Membership membership_, last_read_;
+  Instant now_, fate_at_;
+  uint64_t counter_ = 0;
+  int common_crashes_ = 0;  // in this attempt; a single one may be an accident
+  bool is_over_ = false, has_ended_leader_ = false;
+  std::string flaw_;
+};
+
+TEST(JobPolicy, Under_random_faults_a_job_ends_only_and_exactly_as_it_should) {
+  for (uint64_t n = 0; n < (test::all_seeds() ? 3000 : 150); ++n) {
+    const uint64_t seed = test::first_seed() + n;
+    ASSERT_EQ(ModelJob(seed, {}).run(), "") << "HEMIOLA_FIRST_SEED=" << seed;
+  }
+}
+
+TEST(JobPolicy, The_oracle_notices_each_kind_of_wrong_decision) {
+  const auto finds = [](const std::string& flaw, const Tampering& tampering) {
+    return std::ranges::any_of(std::views::iota(0u, 300u), [&](uint64_t seed) {
+      return ModelJob(seed, tampering).run() == flaw;
+    });
+  };
+  EXPECT_TRUE(finds("killed while saving", {.patience = seconds(1)}));
+  EXPECT_TRUE(finds("lingers", {.hang_limit = seconds(1000)}));
+  EXPECT_TRUE(finds("wrong exit code",
+                    {.sight = [](auto& p) { p.report.last_work.in_collective = false; }}));
+  EXPECT_TRUE(finds("late start", {.actions = [](auto& a) { a.start.clear(); }}));
+  EXPECT_TRUE(finds("early start", {.sight = [](auto& p) { p.report.advanced = true; }}));
+  EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.precedes_job = true; }}));
+  EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.report.last_work = {}; }}));
+  EXPECT_TRUE(finds("wrong exit code", {.sight = [](auto& p) { p.report.last_work = {}; }}));
+}
+
+TEST(JobPolicy, A_member_that_does_not_exit_is_killed_after_the_patience_or_a_second_signal) {
+  const ProcessState p{.precedes_job = true,
+                       .report = {.advanced = true, .finishing = true, .outcome = NodeOutcome{}},
+                       .running = true};
+  for (const bool signalled : {false, true}) {
+    FailureHistory history;
+    JobPolicy policy({1, true, seconds(100), kHangLimit}, history);
+    const auto kills_at = [&](double time) {
+      return !policy.update({&p, 1}, std::nullopt, Instant{} + seconds(time)).kill.empty();
+    };
+    EXPECT_FALSE(kills_at(0) || kills_at(99));
+    if (signalled) policy.on_second_signal();
+    EXPECT_TRUE(kills_at(signalled ? 99 : 102));
+  }
+}
+
+TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets_more_time) {
+  FailureHistory history;
+  JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
+  ProcessState processes[] = {{.report = {.joined = true, .advanced = true}, .running = true},
+                              {.node = 1, .joins_later = true, .running = true}};
+  const auto at = [&](double time) {
+    return policy.update(processes, std::nullopt, Instant{} + seconds(time));
+  };
+  EXPECT_TRUE(at(0).kill.empty() && at(59).kill.empty());
+  EXPECT_EQ(at(60).kill, std::vector{1u});
+  processes[1] = {.node = 1, .joins_later = true, .killed_by_supervisor = true};
+  EXPECT_EQ(at(60).start, std::vector{1u});
+  processes[1] = {.node = 1, .joins_later = true, .running = true};
+  EXPECT_TRUE(at(60).kill.empty() && at(239).kill.empty());
+  EXPECT_EQ(at(240).kill, std::vector{1u});
+}
+
+TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_throw_exits_last) {
+  FailureHistory history;
+  JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
+  const NodeReport threw{.advanced = true, .outcome = NodeOutcome{kNodeOnlyFailureStatus}};
+  ProcessState processes[] = {{.report = threw, .running = true},
+                              {.node = 1, .report = {.advanced = true}, .running = true}};
+  policy.update(processes, std::nullopt, Instant{});
+  processes[1] = {.node = 1, .report = threw};
+  policy.update(processes, std::nullopt, Instant{} + seconds(1));
+  processes[0].running = false;
+  policy.update({processes, 1}, std::nullopt, Instant{} + seconds(2));
+  EXPECT_EQ(policy.result().restart, JobPolicy::Result::Restart::no);
+}
+
+}  // namespace
+}  // namespace hemiola

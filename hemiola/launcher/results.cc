@@ -1,0 +1,126 @@
+#include "hemiola/launcher/results.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "hemiola/control/run_identity.h"
+#include "hemiola/control/this_process.h"
+#include "hemiola/unstable/io/publish.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/record/page.h"
+#include "hemiola/unstable/storage/run_files.h"
+#include "hemiola/unstable/storage/run_folder.h"
+
+namespace hemiola::fleet {
+namespace {
+
+// A page from a machine could contain any script.
+void render_report(const std::string& run) try {
+  remove_report(run);
+  const record::ReportedRun reported{run, record::read_record(run)};
+  const record::RunFacts& facts = reported.record.facts;
+  if (facts.state != record::RunFacts::State::running || !facts.failure.empty())
+    write_file_of_run(run, record::kReportFile, record::report_page({reported}));
+} catch (const Error& error) {
+  print_notice(std::string("cannot write the run's report: ") + error.what());
+}
+
+}  // namespace
+
+bool is_reserved(const std::string& name) {
+  const std::string first = name.substr(0, name.find('/'));
+  return first.starts_with('.') || first == "checkpoints" || first == "model" || first == "lock" ||
+         first == "launcher" || first == "job.toml" || first == "checkpoint-host" ||
+         first == record::kReportFile;
+}
+
+Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of)
+    : run_(flags.run_folder),
+      checkpoints_(checkpoint_folder(config, flags)),
+      keep_(config.checkpoint.keep),
+      damaged_{flags.resume.number + 1, flags.resume.last + 1},
+      progress_of_(std::move(progress_of)) {
+  IncomingFiles::clean(run_);
+  IncomingFiles::clean(checkpoints_);
+}
+
+IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
+  const std::filesystem::path folder = offer.folder;
+  std::string name = folder / kManifestFile;
+  if (!offer.manifest.empty()) {
+    if (offer.removes) throw Error("a checkpoint or model cannot be removed");
+    // A manifest names only files beside it.
+    const Manifest manifest = parse_manifest(offer.manifest, "the manifest");
+    const bool is_checkpoint = folder == "checkpoints" && manifest.sequence > 0;
+    const auto place = is_checkpoint ? place_for_checkpoint(manifest) : IncomingFiles::Place();
+    if (is_checkpoint && place.folder.empty()) return {};
+    if (offer.files != manifest.files())
+      throw Error("the files for " + offer.folder + " differ from their manifest");
+    if (is_checkpoint) return place;
+    if (folder != "model") throw Error("the files are neither a checkpoint nor a model");
+  } else {
+    if (offer.files.size() != 1) throw Error("several files need a manifest");
+    name = folder / offer.files[0].name;
+    if (is_reserved(name))
+      throw Error("Hemiola uses the name " + replace_control_characters(name) +
+                  " in the run's folder; choose another");
+    // An earlier copy must not become outdated.
+    const bool is_visible = offer.version != 0 && file_version(offer.source) == offer.version;
+    if (is_visible && name.starts_with("files/") && !is_there(run_ + "/" + name)) return {};
+  }
+  require_inside(run_, offer);
+  if (sender == Role::other || (sender == Role::earlier_leader && is_there(run_ + "/" + name)))
+    return {};
+  if (name == record::kRecordFile) return {run_, "", run_, [this] { render_report(run_); }};
+  return {run_ / folder, offer.manifest, run_};
+}
+
+// Machines that were cut off may have used the same numbers.
+IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest) const {
+  const auto rank = [this](const Manifest& m) { return std::pair(progress_of_(m), m.sequence); };
+  const auto newest = newest_checkpoint();
+  if (newest && rank(manifest) <= rank(*newest)) return {};
+  const uint32_t number = manifest.sequence =
+      std::max({manifest.sequence, damaged_.upto, newest ? newest->sequence + 1 : 1});
+  const std::string path = checkpoints_ + "/" + checkpoint_name(number);
+  refuse_special_file(path);
+  const auto remove_outdated = [this, number] {
+    remove_old(checkpoints_, number, keep_, disk(), damaged_);
+    remove_report(run_);
+    ::unlink((run_ + "/summary.json").c_str());
+  };
+  return {path, to_json(manifest), checkpoints_, remove_outdated};
+}
+
+std::optional<Manifest> Results::newest_checkpoint() const {
+  for (auto places = checkpoints_in(checkpoints_); !places.empty(); places.pop_back()) {
+    try {
+      if (!damaged_.has(places.back().sequence)) return read_manifest(places.back().path);
+    } catch (const Error&) {
+      continue;
+    }
+  }
+  return std::nullopt;
+}
+
+uint32_t Results::next_checkpoint() const { return next_sequence(checkpoints_); }
+
+std::deque<OutgoingFiles> Results::files_to_resume(const ResumeFlags& resume) const {
+  std::deque<OutgoingFiles> files;
+  if (!resume) return files;
+  files.push_back(OutgoingFiles::folder(resume.path, kResumedCheckpoint));
+  const std::string earlier = resume.number > 0 ? run_ : folder_of(folder_of(resume.path));
+  if (has_model(earlier) && has_checkpoint(earlier))
+    files.push_back(OutgoingFiles::folder(earlier + "/model", ".earlier/model", false));
+  if (has_model(run_)) files.push_back(OutgoingFiles::folder(run_ + "/model", "model"));
+  std::vector<std::string> names(std::begin(kReportFiles), std::end(kReportFiles));
+  names.emplace_back(record::kReportFile);
+  for (const std::string& name : names) {
+    if (is_regular_file(run_ + "/" + name))
+      files.push_back(OutgoingFiles::file(run_ + "/" + name, name));
+  }
+  return files;
+}
+
+}  // namespace hemiola::fleet

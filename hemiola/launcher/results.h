@@ -1,0 +1,52 @@
+// Decides which of the machines' files enter the run's folder, and which a resume sends back.
+//
+// A checkpoint is taken from anyone if it is further in training than the newest one here. All
+// other files are the leader's, so an earlier leader can only add those that are missing.
+#pragma once
+
+#include <array>
+
+#include "hemiola/config/engine_config.h"
+#include "hemiola/config/flags.h"
+#include "hemiola/control/uploads.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+
+namespace hemiola::fleet {
+
+// The leader's files beside checkpoints and model, in the order in which they are sent.
+inline constexpr const char* kReportFiles[] = {"metrics.jsonl", "record.json", "summary.json"};
+// Where a machine gets the checkpoint to resume from: in the layout of a run, because a built-in
+// model also reads the model beside it.
+inline constexpr const char* kResumedCheckpoint = ".earlier/checkpoints/resumed";
+
+// Where it gets LaunchOptions::inputs.
+inline constexpr const char* kInputsFolder = ".inputs";
+
+// Whether a program's file may not have this path in the run's folder.
+bool is_reserved(const std::string& name);
+
+enum class Role : uint8_t { other, earlier_leader, leader };
+
+// How far a checkpoint is in training. It may throw Error.
+using ProgressOf = std::function<std::array<uint64_t, 4>(const Manifest&)>;
+
+class Results {
+ public:
+  Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of);
+
+  IncomingFiles::Place place_for(const Offer& offer, Role sender) const;
+  uint32_t next_checkpoint() const;
+  // What node 0 needs on its machine. Throws Error.
+  std::deque<OutgoingFiles> files_to_resume(const ResumeFlags& resume) const;
+
+ private:
+  IncomingFiles::Place place_for_checkpoint(Manifest manifest) const;
+  std::optional<Manifest> newest_checkpoint() const;
+
+  const std::string run_, checkpoints_;
+  const uint32_t keep_;
+  const NumberRange damaged_;
+  const ProgressOf progress_of_;
+};
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,530 @@
+#include "hemiola/launcher/roster.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <signal.h>
+
+#include <algorithm>
+
+#include "hemiola/agent/gateway.h"
+#include "hemiola/control/membership_server.h"
+#include "hemiola/control/node_process.h"
+#include "hemiola/launcher/job_policy.h"
+
+namespace hemiola::fleet {
+namespace {
+
+constexpr uint32_t kFaultsToSetAside = 3;
+
+std::optional<bool> has_reached(const Status& from, const Status& to) {
+  const auto probe = std::ranges::find(from.probes, to.machine, &Status::Probe::peer);
+  return probe == from.probes.end() ? std::nullopt : std::optional(probe->has_reached);
+}
+
+const ProcessState* process_in(const Status& status, uint64_t instance) {
+  const auto found = std::ranges::find(status.processes, instance, &ProcessState::instance);
+  return found == status.processes.end() ? nullptr : &*found;
+}
+
+void end_unseen(ProcessState& state) {
+  if (!std::exchange(state.running, false)) return;
+  state.lost_with_machine = true;
+  state.exit_code = 128 + SIGKILL;
+}
+
+}  // namespace
+
+Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
+    : silence_limit_(silence_limit),
+      now_(now),
+      hears_since_(now),
+      attempt_(saved.id),
+      max_nodes_(saved.max_nodes),
+      membership_(saved.membership),
+      retired_(saved.retired.begin(), saved.retired.end()) {
+  if (saved.processes.empty()) return;
+  common_ = decode_startup_message(Bytes::copy_of(saved.startup));
+  for (const SavedAttempt::Process& p : saved.processes) {
+    machines_[p.machine] = {.status = {.machine = p.machine, .name = p.host},
+                            .peer = {p.machine},
+                            .last_heard = now,
+                            .is_admitted = true};
+    places_[p.node] = {p.machine, p.local_rank};
+    const ProcessState state{.node = p.node,
+                             .instance = p.instance,
+                             .host = p.host,
+                             .user_program = common_.user_program,
+                             .joins_later = p.joins_later,
+                             .precedes_job = p.precedes_job,
+                             .running = true};
+    processes_[p.node] = {p.machine, state, {p.instance}};
+    if (retired_.contains(places_[p.node]))
+      processes_[p.node].orders.request = static_cast<char>(NodeProcess::Request::leave);
+  }
+  set_leader(membership_.nodes() > 0  ? membership_.members[0].instance
+             : processes_.contains(0) ? processes_.at(0).state.instance
+                                      : 0);
+}
+
+SavedAttempt Roster::to_save() const {
+  SavedAttempt saved{attempt_, as_text(encode(common_)), max_nodes_, membership_};
+  saved.retired.assign(retired_.begin(), retired_.end());
+  for (const auto& [node, p] : processes_) {
+    const uint32_t local_rank = places_.contains(node) ? places_.at(node).local_rank : 0;
+    saved.processes.push_back({p.machine, p.state.host, node, local_rank, p.state.instance,
+                               p.state.joins_later, p.state.precedes_job});
+  }
+  return saved;
+}
+
+// ---- Machines
+
+bool Roster::is_heard(const Machine& machine) const {
+  return machine.peer.channel != 0 && now_ - machine.last_heard < kSuspension;
+}
+
+bool Roster::is_member(const Process& p) const {
+  return membership_.nodes() == 0 || membership_.has(NodeId{p.state.node}, p.state.instance);
+}
+
+bool Roster::runs_member(MachineId machine) const {
+  return std::ranges::any_of(processes_, [&](const auto& entry) {
+    return entry.second.machine == machine && entry.second.state.running && is_member(entry.second);
+  });
+}
+
+bool Roster::runs_process(MachineId machine) const {
+  return std::ranges::any_of(processes_, [&](const auto& entry) {
+    return entry.second.machine == machine && entry.second.state.running;
+  });
+}
+
+void Roster::on_status(const Status& status, uint64_t channel, std::vector<std::string> addresses,
+                       size_t order, Instant now) {
+  Machine& machine = machines_[status.machine];
+  if (machine.peer.channel != channel) on_outage_end(status.machine, now);
+  machine.status = status;
+  machine.peer = {status.machine, channel, std::move(addresses)};
+  machine.order = order;
+  on_heard(status.machine, now);
+  take_states(status);
+  if (status.is_leaving) release_nodes(status.machine);
+  if (status.machine != leader_) return;
+  if (const auto* process = process_in(status, leading_instance_))
+    awaits_leaders_end_ = process->running;
+  has_results_ = !awaits_leaders_end_ && !status.is_uploading;
+}
+
+void Roster::take_states(const Status& status) {
+  for (auto& [node, p] : processes_) {
+    if (p.machine != status.machine || !p.state.running) continue;
+    const ProcessState* reported = process_in(status, p.state.instance);
+    if (!reported) {
+      if (p.orders.startup.empty() || status.is_leaving) end_unseen(p.state);
+      continue;
+    }
+    const ProcessState chosen = std::exchange(p.state, *reported);
+    p.state.node = node;
+    p.state.host = chosen.host;
+    p.state.user_program = chosen.user_program;
+    p.state.joins_later = chosen.joins_later;
+    p.state.precedes_job = chosen.precedes_job;
+    p.orders.startup.clear();
+    if (p.state.report.advanced && !p.advanced_at) p.advanced_at = now_;
+    if (is_member(p) &&
+        (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))
+      has_ended_gracefully_ = true;
+  }
+}
+
+void Roster::on_heard(MachineId machine, Instant now) {
+  const bool was_deaf = std::ranges::all_of(
+      machines_, [&](const auto& entry) { return now - entry.second.last_heard > kOutage; });
+  if (was_deaf) hears_since_ = now;
+  const Instant before = std::exchange(machines_.at(machine).last_heard, now);
+  if (now - before > kOutage) on_outage_end(machine, now);
+}
+
+void Roster::on_outage_end(MachineId machine, Instant now) {
+  if (!runs_member(machine)) return;
+  if (now >= recovered_at_) recovers_since_ = now;
+  recovered_at_ = now + kRecovery;
+}
+
+// The proposer repeats a proposal that is ignored, unless its links have recovered by then.
+void Roster::on_proposal(const Proposal& proposal, Instant now) {
+  const Membership& next = proposal.membership;
+  if (proposal.attempt != attempt_ || next.nodes() == 0 ||
+      !net::may_replace({proposal.after, next}, membership_))
+    return;
+  // A channel that keeps breaking must not hold up the job for ever.
+  const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
+  const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
+    const auto& [machine, state, orders, advanced_at] = entry.second;
+    const NodeId node{state.node};
+    if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
+      return false;
+    return is_recovering || (machines_.at(machine).peer.channel == 0 && !has_waited_);
+  });
+  if (is_premature) return;
+  membership_ = next;
+  if (next.members[0].instance != leading_instance_) set_leader(next.members[0].instance);
+}
+
+void Roster::set_leader(uint64_t instance) {
+  leading_instance_ = instance;
+  leader_ = 0;
+  for (const auto& [node, p] : processes_) {
+    if (p.state.instance == instance) leader_ = p.machine;
+  }
+  leaders_.insert(leader_);
+  awaits_leaders_end_ = true;
+  has_results_ = false;
+}
+
+void Roster::admit_if_tested(Machine& machine) {
+  const Status& own = machine.status;
+  std::vector<std::string> relayed;
+  bool was_reached = false;
+  for (const Machine* other : usable_machines()) {
+    const auto out = has_reached(own, other->status), in = has_reached(other->status, own);
+    was_reached = was_reached || in == true;
+    if (out == true || in == true) continue;
+    if (!out || !in) return;
+    relayed.push_back(fmt::format("{} at {}", other->status.name, other->status.address));
+  }
+  const std::string problem = fmt::format("{} at {} has no connection to or from {}", own.name,
+                                          own.address, fmt::join(relayed, ", "));
+  if (!relayed.empty() && own.is_announced && !was_reached) {
+    notices_.push_back("refused a machine: " + problem);
+    dismissals_[own.machine] = {
+        kFailedStatus,
+        problem + "; open that port, or leave out --announce to have the launcher relay the links"};
+    return;
+  }
+  if (!relayed.empty()) notices_.push_back(problem + ", so the launcher relays these links");
+  machine.is_admitted = true;
+  if (!processes_.empty() && slots() > max_nodes_) {
+    notices_.push_back(
+        fmt::format("{} waits as a spare, because the job may have only {} nodes (--max-nodes)",
+                    own.name, max_nodes_));
+  }
+}
+
+void Roster::refuse(MachineId machine, const std::string& problem) {
+  if (!has(machine)) return;
+  notices_.push_back(fmt::format("refused {}: {}", status_of(machine).name, problem));
+  dismissals_[machine] = {kFailedStatus, problem + "; the job goes on without this machine"};
+  remove(machine);
+}
+
+void Roster::update(Instant now) {
+  now_ = now;
+  if (has_failed_to_stop()) return;
+  Instant last_heard = hears_since_;
+  bool hears_member = false;
+  std::set<MachineId> succeeded;
+  for (auto& [id, machine] : machines_) {
+    if (!is_heard(machine)) continue;
+    const Status& status = machine.status;
+    last_heard = std::max(last_heard, machine.last_heard);
+    hears_member = hears_member || runs_member(id);
+    succeeded.insert(status.predecessor);
+    if (!machine.is_admitted) admit_if_tested(machine);
+    if (status.is_leaving && !status.is_uploading && !runs_process(id))
+      dismissals_[id] = {kStoppedEarlyStatus, "this machine has left the job"};
+  }
+  std::vector<MachineId> gone;
+  for (const auto& [id, machine] : machines_) {
+    const Duration silence = last_heard - std::max(machine.last_heard, hears_since_);
+    // A predecessor that still answers has only had its disk cloned.
+    const bool has_ended = succeeded.contains(id) && silence > kOutage;
+    const bool is_given_up = silence >= silence_limit_ && !(hears_member && runs_member(id));
+    if (has_ended || is_given_up || dismissals_.contains(id)) gone.push_back(id);
+  }
+  for (const MachineId id : gone) remove(id);
+  has_waited_ = last_heard - hears_since_ >= silence_limit_;
+
+  for (auto& [node, p] : processes_) {
+    if (!misses_its_order(p) || holds_up_stop(p)) continue;
+    end_unseen(p.state);
+    p.state.killed_by_supervisor = true;
+  }
+}
+
+// A stop waits longer than a kill, because it would save.
+bool Roster::misses_its_order(const Process& p) const {
+  if (!p.state.running || (!p.orders.kill && p.orders.signal == 0)) return false;
+  const Machine& machine = machines_.at(p.machine);
+  return holds_starts_ ||
+         (!is_heard(machine) && (p.orders.kill || now_ - machine.last_heard >= silence_limit_));
+}
+
+bool Roster::holds_up_stop(const Process& p) const {
+  return misses_its_order(p) && p.orders.signal != 0 && !has_ended_gracefully_ &&
+         membership_.has(NodeId{p.state.node}, p.state.instance);
+}
+
+bool Roster::has_failed_to_stop() const {
+  const auto is_at_work = [this](const auto& entry) {
+    const auto& [id, machine] = entry;
+    return is_heard(machine) && (runs_member(id) || machine.status.is_uploading);
+  };
+  return std::ranges::any_of(processes_,
+                             [this](const auto& entry) { return holds_up_stop(entry.second); }) &&
+         std::ranges::none_of(machines_, is_at_work);
+}
+
+void Roster::release_nodes(MachineId machine) {
+  std::erase_if(places_, [&](const auto& entry) {
+    if (entry.second.machine == machine) removed_nodes_.push_back(entry.first);
+    return entry.second.machine == machine;
+  });
+}
+
+void Roster::remove(MachineId machine) {
+  release_nodes(machine);
+  for (auto& [node, p] : processes_) {
+    if (p.machine == machine) end_unseen(p.state);
+  }
+  machines_.erase(machine);
+}
+
+Orders Roster::orders_for(MachineId machine) const {
+  Orders orders{attempt_, membership_, leader_};
+  for (const auto& [id, other] : machines_) orders.peers.push_back(other.peer);
+  for (const auto& [node, p] : processes_) {
+    if (p.machine == machine && !holds_starts_) orders.processes.push_back(p.orders);
+  }
+  return orders;
+}
+
+Role Roster::role_of(MachineId machine) const {
+  return machine == leader_           ? Role::leader
+         : leaders_.contains(machine) ? Role::earlier_leader
+                                      : Role::other;
+}
+
+// ---- Attempts
+
+std::vector<const Roster::Machine*> Roster::usable_machines() const {
+  std::vector<const Machine*> usable;
+  for (const auto& [id, machine] : machines_) {
+    if (machine.is_admitted && is_heard(machine) && !machine.status.is_leaving)
+      usable.push_back(&machine);
+  }
+  std::ranges::stable_sort(usable, {}, &Machine::order);
+  return usable;
+}
+
+bool Roster::is_settled() const {
+  return std::ranges::all_of(machines_, [&](const auto& entry) {
+    const Machine& machine = entry.second;
+    if (machine.peer.channel == 0) return has_waited_ || !runs_member(entry.first);
+    if (can_take_over() || !is_heard(machine)) return true;
+    return machine.is_admitted && !machine.status.is_uploading &&
+           now_ - machine.last_heard < kOutage;
+  });
+}
+
+uint32_t Roster::slots() const {
+  uint32_t sum = 0;
+  for (const Machine* machine : usable_machines()) {
+    for (uint32_t rank = 0; rank < machine->status.slots; ++rank)
+      sum += !retired_.contains({machine->status.machine, rank});
+  }
+  return sum;
+}
+
+bool Roster::can_take_over() const {
+  return std::ranges::any_of(processes_,
+                             [](const auto& entry) { return entry.second.state.pid != 0; });
+}
+
+void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
+                   uint32_t min_nodes) {
+  attempt_ = attempt;
+  max_nodes_ = max_nodes;
+  has_run_before_ = has_run_before_ || membership_.nodes() > 0;
+  has_ended_gracefully_ = false;
+  failed_starts_.clear();
+  slow_starts_.clear();
+  good_starts_.clear();
+  faults_.clear();
+  membership_ = {};
+  places_.clear();
+  processes_.clear();
+  removed_nodes_.clear();
+  common_ = std::move(common);
+  auto ready = usable_machines();
+  std::erase_if(ready, [](const Machine* machine) { return machine->is_deferred; });
+  place_nodes(ready, max_nodes);
+  place_nodes(usable_machines(), min_nodes);
+  common_.nodes = static_cast<uint32_t>(places_.size());
+  common_.settings.push_back({"cluster.nodes", std::to_string(common_.nodes), "the launcher"});
+  leader_ = places_.at(0).machine;
+  leaders_ = {leader_};
+  awaits_leaders_end_ = false;
+  has_results_ = true;  // until it reports a process
+  const std::string& name = status_of(leader_).name;
+  common_.place.rendezvous = address_of_nodes(name, leader_);
+  // Hemiola does not connect there, but readers of torchrun's variables expect all of them. The
+  // port is below the ephemeral ones.
+  common_.environment["MASTER_ADDR"] = name.substr(name.rfind('@') + 1);
+  common_.environment["MASTER_PORT"] = std::to_string(20000 + attempt % 10000);
+}
+
+uint32_t Roster::nodes_on(MachineId machine) const {
+  return static_cast<uint32_t>(
+      std::ranges::count(places_, machine, [](const auto& entry) { return entry.second.machine; }));
+}
+
+bool Roster::is_taken(const Slot& slot) const {
+  return std::ranges::any_of(places_, [&](const auto& entry) { return entry.second == slot; });
+}
+
+Slot Roster::free_slot_on(MachineId machine) const {
+  Slot free{machine};
+  while (retired_.contains(free) || is_taken(free)) ++free.local_rank;
+  return free;
+}
+
+void Roster::retire(uint32_t node) {
+  if (places_.contains(node)) retired_.insert(places_.at(node));
+}
+
+// Round-robin, so that the machines can keep each other's backups in equal shares.
+std::vector<uint32_t> Roster::place_nodes(std::vector<const Machine*> machines, uint32_t end) {
+  std::vector<uint32_t> added;
+  const auto nodes = [this](const Machine* machine) { return nodes_on(machine->status.machine); };
+  for (uint32_t node = 0; node < end; ++node) {
+    if (places_.contains(node) || processes_.contains(node)) continue;
+    std::erase_if(machines, [&](const Machine* machine) {
+      return free_slot_on(machine->status.machine).local_rank >= machine->status.slots;
+    });
+    if (machines.empty()) break;
+    places_.emplace(node, free_slot_on(std::ranges::min(machines, {}, nodes)->status.machine));
+    added.push_back(node);
+  }
+  return added;
+}
+
+void Roster::start(StartupMessage startup) {
+  NodePlace& where = startup.place;
+  const uint32_t node = where.self.value;
+  for (const Slot& slot : retired_) {
+    if (has(slot.machine) && !is_taken(slot)) places_.try_emplace(node, slot);
+  }
+  if (!places_.contains(node)) {
+    const auto machines = usable_machines();
+    if (machines.empty()) throw Error("no machine can run it", ErrorCode::unavailable);
+    places_.emplace(node, free_slot_on(machines[node % machines.size()]->status.machine));
+  }
+  retired_.erase(places_.at(node));
+  const Status& machine = status_of(places_.at(node).machine);
+  where.host = address_of_nodes(machine.name, machine.machine);
+  startup.environment["LOCAL_RANK"] = std::to_string(places_.at(node).local_rank);
+  startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(nodes_on(machine.machine));
+  const ProcessState state{.node = node,
+                           .instance = where.instance,
+                           .host = machine.name,
+                           .user_program = startup.user_program,
+                           .joins_later = where.joins_later,
+                           .precedes_job = where.precedes_job,
+                           .running = true};
+  processes_[node] = {machine.machine, state, {where.instance, as_text(encode(startup))}};
+  if (node == 0 && machine.machine == leader_ && membership_.nodes() == 0)
+    leading_instance_ = where.instance;
+}
+
+std::vector<ProcessState> Roster::processes() const {
+  std::vector<ProcessState> states;
+  for (const auto& [node, p] : processes_) {
+    states.push_back(p.state);
+    if (p.state.running && !is_heard(machines_.at(p.machine))) states.back().suspended = true;
+  }
+  return states;
+}
+
+void Roster::forget(uint32_t node) {
+  const auto entry = processes_.extract(node);
+  if (!entry) return;
+  const Process& p = entry.mapped();
+  if (p.state.is_fault() && places_.contains(node)) count_fault(p);
+  if (p.state.report.joined) {
+    good_starts_.insert(p.machine);
+  } else if (p.state.is_fault()) {
+    failed_starts_[p.machine] = p.state.end_message();
+  } else if (p.state.ending() == Ending::dismissed) {
+    slow_starts_.insert(p.machine);
+  }
+}
+
+void Roster::count_fault(const Process& p) {
+  const Slot slot = places_.at(p.state.node);
+  std::string way = p.state.end_summary() + p.state.report.outcome.value_or(NodeOutcome{}).reason;
+  std::erase_if(way, [](char c) { return c >= '0' && c <= '9'; });  // nodes, steps and sizes
+  Faults& faults = faults_[slot];
+  const bool was_useful = p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime;
+  faults = {way, was_useful || way != faults.way ? 1 : faults.count + 1};
+  const bool works_elsewhere = std::ranges::any_of(processes_, [&](const auto& entry) {
+    const auto& [node, other] = entry;
+    return other.advanced_at && other.state.ending() == Ending::none && places_.contains(node) &&
+           faults_[places_.at(node)].way != way;
+  });
+  if (faults.count < kFaultsToSetAside || !works_elsewhere) return;
+
+  const std::string problem = fmt::format("{}; it is set aside after {} such failures",
+                                          p.state.end_message(), faults.count);
+  retired_.insert(slot);
+  removed_nodes_.push_back(p.state.node);
+  places_.erase(p.state.node);
+  if (nodes_on(slot.machine) == 0) return refuse(slot.machine, problem);
+  notices_.push_back(problem);
+}
+
+// A failure ends the attempt before the other machines have had their time.
+bool Roster::defer_unready_machines() {
+  if (membership_.nodes() > 0) return false;
+  std::vector<MachineId> unready;
+  bool has_other = false;
+  for (const Machine* machine : usable_machines()) {
+    const MachineId id = machine->status.machine;
+    if (machine->is_deferred) continue;
+    if (failed_starts_.empty() ? slow_starts_.contains(id) : failed_starts_.contains(id)) {
+      unready.push_back(id);
+    } else {
+      has_other = true;
+    }
+  }
+  if (!has_other) return false;
+  for (const MachineId id : unready) machines_.at(id).is_deferred = true;
+  return !unready.empty();
+}
+
+bool Roster::refuse_broken_machines() {
+  const bool has_worked =
+      has_run_before_ || std::ranges::any_of(good_starts_, [this](MachineId id) {
+        return !failed_starts_.contains(id);
+      });
+  if (!has_worked || membership_.nodes() > 0) return false;
+  for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem);
+  return !failed_starts_.empty();
+}
+
+bool Roster::is_collecting() const {
+  return std::ranges::any_of(machines_, [&](const auto& entry) {
+    const auto& [id, machine] = entry;
+    if (id != leader_) return machine.status.is_uploading && is_heard(machine);
+    const ProcessState* process = process_in(machine.status, leading_instance_);
+    return (machine.status.is_uploading || (process && process->running)) &&
+           now_ - machine.last_heard < silence_limit_;
+  });
+}
+
+bool Roster::has_lost_member() const {
+  return std::ranges::any_of(membership_.members,
+                             [&](const Member& m) { return !places_.contains(m.node.value); });
+}
+
+}  // namespace hemiola::fleet

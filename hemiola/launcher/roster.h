@@ -1,0 +1,168 @@
+// What the launcher knows about its machines and their processes, and all decisions about them:
+// which may run nodes, which are given up, and which memberships are stored. No I/O and no clock.
+//
+//  - A machine gets nodes only when its routes to the others are known.
+//  - Silence counts against a machine only while another one is heard, because otherwise the
+//    launcher may be the one that is cut off.
+//  - A silent machine keeps its members while there is a member that the launcher hears. The nodes
+//    may still reach each other, and remove it if they do not.
+//  - Just after an outage no running process is removed, because its links may have been relayed.
+//  - A slot whose processes soon fail three times in the same way is set aside, unless the same
+//    happens wherever the job is running. A machine without other slots is then refused.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "hemiola/control/messages.h"
+#include "hemiola/control/startup_message.h"
+#include "hemiola/launcher/results.h"
+
+namespace hemiola::fleet {
+
+class Roster {
+ public:
+  // A longer gap between a machine's heartbeats is an outage. After it, its links get this long.
+  static constexpr Duration kOutage = seconds(2), kRecovery = seconds(5);
+  // The processes of a machine count as suspended after this silence.
+  static constexpr Duration kSuspension = seconds(10);
+
+  // A machine is given up after `silence_limit`.
+  Roster(const SavedAttempt& saved, Duration silence_limit, Instant now);
+  SavedAttempt to_save() const;
+
+  // ---- Machines
+
+  // `addresses` are those at which its gateway may be. Machines with a lower `order` get the lower
+  // node numbers.
+  void on_status(const Status& status, uint64_t channel, std::vector<std::string> addresses,
+                 size_t order, Instant now);
+  void on_heard(MachineId machine, Instant now);
+  void on_proposal(const Proposal& proposal, Instant now);
+  void refuse(MachineId machine, const std::string& problem);
+  void update(Instant now);
+
+  bool has(MachineId machine) const { return machines_.contains(machine); }
+  const Status& status_of(MachineId machine) const { return machines_.at(machine).status; }
+  Orders orders_for(MachineId machine) const;
+  Role role_of(MachineId machine) const;
+  std::vector<std::string> take_notices() { return std::exchange(notices_, {}); }
+  // Of the machines that have left, or were refused. They are no longer in the roster.
+  std::map<MachineId, Dismissal> take_dismissals() { return std::exchange(dismissals_, {}); }
+
+  // ---- Attempts
+
+  // No member is awaited after a restart, and no machine is tested or uploads for the next attempt.
+  bool is_settled() const;
+  uint32_t slots() const;
+  // Whether a process of the saved attempt has been found, which is then taken over.
+  bool can_take_over() const;
+  // Gives all slots a node, and completes `common` accordingly. Deferred machines are left for
+  // take_added_nodes(), unless `min_nodes` needs them. REQUIRES: slots() > 0.
+  void begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes, uint32_t min_nodes = 1);
+  const StartupMessage& common_startup() const { return common_; }
+  const Membership& membership() const { return membership_; }
+  MachineId leader() const { return leader_; }
+  // While this is set, no process is started.
+  void hold_starts(bool holds) { holds_starts_ = holds; }
+
+  // These are as in Machines. start() throws Error if there is no machine for the node.
+  void start(StartupMessage startup);
+  std::vector<ProcessState> processes() const;
+  void forget(uint32_t node);
+  void retire(uint32_t node);
+  Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
+  std::vector<uint32_t> take_added_nodes() { return place_nodes(usable_machines(), max_nodes_); }
+  std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
+
+  // Whether a stop is held up by members out of reach. They may still be training, or hold unsaved
+  // work, so they stay in to_save().
+  bool has_failed_to_stop() const;
+  bool is_collecting() const;
+  // Whether the leader's machine has reported its end, and its files have arrived.
+  bool has_results() const { return has_results_; }
+  // Whether the machine of a process in the last membership has left or was given up.
+  bool has_lost_member() const;
+  // Likewise for the first processes, if they have not come as far as a membership.
+  bool has_lost_first_node() const {
+    return membership_.nodes() == 0 && places_.size() < common_.nodes;
+  }
+  // Defers the machines whose program has kept this attempt from beginning, by failing or by not
+  // joining in time, provided that another can begin the next. Returns whether there were any.
+  bool defer_unready_machines();
+  // Refuses those whose program has failed, provided that it has worked elsewhere. Likewise.
+  bool refuse_broken_machines();
+
+ private:
+  struct Machine {
+    Status status;
+    Orders::Peer peer;
+    size_t order = 0;
+    Instant last_heard;
+    bool is_admitted = false;
+    bool is_deferred = false;  // it is added only when the job has begun
+  };
+  struct Process {
+    MachineId machine = 0;
+    ProcessState state;
+    Orders::Process orders;
+    std::optional<Instant> advanced_at = {};
+  };
+  // Of one slot, in a row and in the same way.
+  struct Faults {
+    std::string way;
+    uint32_t count = 0;
+  };
+
+  bool is_heard(const Machine& machine) const;
+  std::vector<const Machine*> usable_machines() const;
+  uint32_t nodes_on(MachineId machine) const;
+  bool is_member(const Process& process) const;
+  bool runs_member(MachineId machine) const;
+  bool runs_process(MachineId machine) const;
+  // Places the free nodes below `end`.
+  std::vector<uint32_t> place_nodes(std::vector<const Machine*> machines, uint32_t end);
+  bool is_taken(const Slot& slot) const;
+  Slot free_slot_on(MachineId machine) const;
+  void on_outage_end(MachineId machine, Instant now);
+  void take_states(const Status& status);
+  void set_leader(uint64_t instance);
+  bool misses_its_order(const Process& process) const;
+  bool holds_up_stop(const Process& process) const;
+  void admit_if_tested(Machine& machine);
+  void count_fault(const Process& process);
+  void release_nodes(MachineId machine);
+  void remove(MachineId machine);
+
+  const Duration silence_limit_;
+  Instant now_;
+  Instant hears_since_;                    // some machine has been heard all the time since
+  bool has_waited_ = false;                // that has been so for the silence limit
+  Instant recovers_since_, recovered_at_;  // from the latest series of outages
+  std::map<MachineId, Machine> machines_;
+  std::vector<std::string> notices_;
+  std::map<MachineId, Dismissal> dismissals_;
+
+  uint64_t attempt_ = 0;
+  StartupMessage common_;
+  uint32_t max_nodes_ = 0;
+  Membership membership_;
+  bool holds_starts_ = false, has_ended_gracefully_ = false;
+  bool has_run_before_ = false;
+  std::map<MachineId, std::string> failed_starts_;
+  std::set<MachineId> slow_starts_, good_starts_;
+  // By node. A node keeps its place from one process to the next.
+  std::map<uint32_t, Slot> places_;
+  std::set<Slot> retired_;  // also in later attempts, until the user starts a node there
+  std::map<Slot, Faults> faults_;
+  std::map<uint32_t, Process> processes_;
+  std::vector<uint32_t> removed_nodes_;
+
+  MachineId leader_ = 0;
+  std::set<MachineId> leaders_;  // of this attempt
+  uint64_t leading_instance_ = 0;
+  bool awaits_leaders_end_ = false;  // it is known to have run, and its end has not been reported
+  bool has_results_ = true;
+};
+
+}  // namespace hemiola::fleet
