@@ -189,23 +189,36 @@ def children(pid):
     return sorted(found, key=lambda child: (child - pid) % pid_max)
 
 
+def _process_file(pid, name):
+    """Empty if the process has exited."""
+    try:
+        return pathlib.Path(f"/proc/{pid}/{name}").read_bytes()
+    except OSError:
+        return b""
+
+
+def local_agent_of(launcher):
+    """The process id of the agent that the launcher has forked, or None."""
+    return next((child for child in children(launcher)
+                 if _process_file(child, "comm") == b"hemiola-agent\n"), None)
+
+
+def descendants(pid):
+    """The live processes below `pid`. Parents precede their children."""
+    found = children(pid)
+    return found + [below for child in found for below in descendants(child)]
+
+
 def nodes_of(pid):
-    """The children of the launcher `pid` that are nodes, which excludes the membership store."""
-    found = []
-    for child in children(pid):
-        try:
-            argv = pathlib.Path(f"/proc/{child}/cmdline").read_bytes().split(b"\0")
-        except OSError:
-            continue
-        if b"node" in argv:
-            found.append(child)
-    return found
+    """The nodes of a built-in model, oldest first, below an agent or a launcher's own agent."""
+    return [child for child in children(local_agent_of(pid) or pid)
+            if b"node" in _process_file(child, "cmdline").split(b"\0")]
 
 
-def kill_and_await_replacement(run, pid):
-    before = set(children(run.pid))
-    os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: set(children(run.pid)) - before, while_running=[run])
+def kill_and_await_replacement(run, node):
+    before = set(nodes_of(run.pid))
+    os.kill(node, signal.SIGKILL)
+    wait_until(lambda: set(nodes_of(run.pid)) - before, while_running=[run])
 
 
 def alive(pid):
@@ -226,8 +239,8 @@ def wait_until(condition, seconds=60, while_running=()):
 
 
 def free_port():
-    """Returns a free port whose successor is free too, because nodes that torchrun starts meet at
-    MASTER_PORT + 1. Both ports are below the system's range of ephemeral ports."""
+    """Returns a free port whose successor is free too, because under torchrun the launcher listens
+    at MASTER_PORT + 1. Both ports are below the system's range of ephemeral ports."""
     while True:
         port = 12000 + 2 * secrets.randbelow(8000)
         with socket.socket() as one, socket.socket() as other:
@@ -237,6 +250,15 @@ def free_port():
             except OSError:
                 continue
             return port
+
+
+TOKEN = secrets.token_hex(16)
+
+
+def task_environment(rank, tasks, port, host="127.0.0.1"):
+    """What torchrun gives one of its tasks, and the job's token."""
+    return {"RANK": str(rank), "WORLD_SIZE": str(tasks), "MASTER_ADDR": host,
+            "MASTER_PORT": str(port), "HEMIOLA_TOKEN": TOKEN}
 
 
 def kill_and_wait(process):
