@@ -66,7 +66,9 @@ def interrupt_job():
 
     Only one node may call this, because a second signal would end the job without a checkpoint.
     """
-    os.kill(os.getppid(), signal.SIGINT)
+    agent = Path(f"/proc/{os.getppid()}/stat").read_text()
+    launcher = int(agent.rpartition(")")[2].split()[1])
+    os.kill(launcher, signal.SIGINT)
     wait_until(lambda: job_events("stop_requested"))
 
 

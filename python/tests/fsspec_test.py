@@ -93,12 +93,12 @@ def result_of(done):
     return json.loads(Path("result.json").read_text())
 
 
-def train_under_another_launcher(url, epochs, nodes):
-    """Each node has its own working directory, as if it had its own machine."""
+def train_under_a_scheduler(url, epochs, nodes):
+    """Each task has its own working directory, as if it had its own machine."""
     reset_local_files()
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
-    processes = []
+    processes, token = [], uuid.uuid4().hex
     for rank in range(nodes):
         Path(f"node{rank}").mkdir()
         variables = {
@@ -106,8 +106,9 @@ def train_under_another_launcher(url, epochs, nodes):
             "WORLD_SIZE": str(nodes),
             "MASTER_ADDR": "127.0.0.1",
             "MASTER_PORT": str(port - 1),  # Hemiola uses MASTER_PORT + 1
+            "HEMIOLA_TOKEN": token,
         }
-        words = [sys.executable, "../job.py", url, str(epochs)]
+        words = [*COMMAND, "run", sys.executable, "../job.py", url, str(epochs)]
         processes.append(subprocess.Popen(words, cwd=f"node{rank}", env=os.environ | variables))
     try:
         assert [process.wait(120) for process in processes] == [0] * nodes
@@ -128,7 +129,7 @@ def test_a_job_resumes_without_local_files_on_other_numbers_of_nodes(s3, url):
     expected = result_of(train("", 8))["hash"]
     assert result_of(train(url, 2))["epochs"] == 2
     assert result_of(train(url, 4, nodes=3))["epochs"] == 2
-    assert train_under_another_launcher(url, 6, nodes=2)["epochs"] == 2
+    assert train_under_a_scheduler(url, 6, nodes=2)["epochs"] == 2
     assert result_of(train(url, 8)) == {"hash": expected, "epochs": 2}
     assert len(stored_checkpoints(s3, url)) == 2
 

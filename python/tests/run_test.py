@@ -226,6 +226,13 @@ def test_the_way_a_script_exits_decides_whether_the_run_finishes(ending, code, f
     assert Path("runs/train/1/summary.json").exists() == finishes
 
 
+def test_a_script_that_a_scheduler_starts_without_an_agent_fails_with_the_right_command():
+    job = Job(write_script("import hemiola; hemiola.join()"),
+              env={"RANK": "0", "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": "1"})
+    assert job.wait() == 1 and "hemiola run" in job.output
+    assert not Path("runs").exists()
+
+
 def test_a_metric_may_be_named_self():
     with hemiola.join(quiet=True) as run:
         for _ in run.epochs(1):

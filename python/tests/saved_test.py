@@ -38,7 +38,7 @@ def test_only_learning_parameters_are_saved_and_restored():
 
 @pytest.mark.parametrize("key, value", [
     ("--ssh", "touch ran"), ("--out", "elsewhere"), ("cluster.nodes", 2), ("job.name", "x"),
-    ("cluster.etcd", "http://localhost:1"), ("checkpoint.dir", "elsewhere"), ("sync.copies", 1),
+    ("cluster.secret_file", "diary"), ("checkpoint.dir", "elsewhere"), ("sync.copies", 1),
     ("data.train", "diary"), ("data.test", "diary"), ("data.cache", "elsewhere"),
     ("model.l2=1 --ssh", "x"), ("model.l2", ["--ssh"]), (7, 7)])
 def test_a_stored_setting_that_is_not_about_learning_is_ignored(saved, key, value):

@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from conftest import ROOT, free_port, kill_and_wait, wait_until
+from conftest import ROOT, free_port, kill_and_wait, task_environment, wait_until
 
 
 def ratings_job(hemiola, name, text, more=""):
@@ -260,101 +260,121 @@ def test_usage_errors_have_status_2(hemiola, words):
     assert done.returncode == 2 and done.stderr and not done.stdout
 
 
-def torchrun_env(rank, size, port):
-    return {"RANK": str(rank), "WORLD_SIZE": str(size), "LOCAL_RANK": str(rank),
-            "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
+@pytest.mark.parametrize("command", ["train", "run"])
+@pytest.mark.parametrize("word", [
+    "--rendezvous=tcp:127.0.0.1:1", "cluster.rendezvous=tcp:127.0.0.1:1",
+    "cluster.membership_dir=members", "cluster.etcd=http://127.0.0.1:1", "cluster.etcd_ca=ca.pem",
+    "cluster.etcd_cert=cert.pem", "cluster.etcd_key=key.pem"])
+def test_a_removed_option_or_setting_gets_advice(hemiola, command, word):
+    words = [hemiola.job, word] if command == "train" else [word, "true"]
+    done = hemiola.run(command, "--nodes=2", *words)
+    assert done.returncode in (1, 2) and done.stderr.count("\n") == 1, done.stderr
+    assert word.partition("=")[0] in done.stderr and "no longer exists; " in done.stderr
+    assert not (hemiola.folder / "runs").exists()
 
 
-def rendezvous_port(port):
-    """The nodes meet at the port after MASTER_PORT, which torchrun uses itself."""
+def test_a_removed_setting_in_a_job_file_gets_advice(hemiola):
+    job = hemiola.write("old.toml", '[cluster]\nmembership_dir = "members"\n')
+    message = hemiola.refused("train", job)
+    assert "old.toml" in message and "no longer exists; " in message
+
+
+def test_joining_as_a_numbered_node_gets_advice(hemiola):
+    done = hemiola.run("join", hemiola.job, "--node", "2")
+    assert done.returncode in (1, 2) and "no longer exists; " in done.stderr, done.stderr
+
+
+def launcher_port(port):
+    """The launcher listens at the port after MASTER_PORT, which torchrun uses itself."""
     return port + 1
 
 
 def test_port_in_use(hemiola):
     port = free_port()
     with socket.socket() as other:
-        other.bind(("127.0.0.1", rendezvous_port(port)))
+        other.bind(("127.0.0.1", launcher_port(port)))
         other.listen()
-        message = hemiola.refused("train", hemiola.job, "--quiet", env=torchrun_env(0, 2, port))
-    assert str(rendezvous_port(port)) in message and "in use" in message
+        message = hemiola.refused("train", hemiola.job, "--quiet", env=task_environment(0, 2, port))
+    assert str(launcher_port(port)) in message and "in use" in message
 
 
-def test_node_that_never_arrives(hemiola):
-    message = hemiola.refused("train", hemiola.job, "cluster.join_timeout_s=1", "--quiet",
-                              env=torchrun_env(0, 2, free_port()), status=75)
-    assert "node 1 did not join" in message
+def test_a_job_begins_without_a_task_that_never_arrives(hemiola):
+    hemiola.train("cluster.join_timeout_s=1", env=task_environment(0, 2, free_port()))
+    assert hemiola.summary()["nodes"] == 1
 
 
-def test_a_missing_launcher_variable_is_named(hemiola):
-    env = torchrun_env(0, 2, free_port())
+def test_a_task_that_finds_no_launcher_exits_with_the_retry_code(hemiola):
+    port = free_port()
+    message = hemiola.refused("train", hemiola.job, "cluster.join_timeout_s=1",
+                              env=task_environment(1, 2, port), status=75)
+    assert str(launcher_port(port)) in message
+
+
+def test_a_missing_variable_of_the_scheduler_is_named(hemiola):
+    env = task_environment(0, 2, free_port())
     del env["MASTER_ADDR"]
     assert "MASTER_ADDR" in hemiola.refused("train", hemiola.job, env=env)
 
 
-def secret_setting(hemiola, mode=0o600):
-    path = hemiola.write("secret", "0123456789abcdef0123456789abcdef\n")
-    os.chmod(path, mode)
-    return f"cluster.secret_file={path}"
-
-
-def test_a_node_with_different_settings_is_rejected(hemiola):
-    port = free_port()
-    first = hemiola.start("train", hemiola.job, "--quiet", secret_setting(hemiola),
-                          env=torchrun_env(0, 2, port))
-    try:
-        message = hemiola.refused("train", hemiola.job, "--quiet", secret_setting(hemiola),
-                                  "train.epochs=9", env=torchrun_env(1, 2, port))
-        assert "train.epochs = 9" in message and "train.epochs = 4" in message
-    finally:
-        kill_and_wait(first)
-
-
-def test_node_without_the_secret(hemiola):
-    port = free_port()
-    first = hemiola.start("train", hemiola.job, "--quiet", secret_setting(hemiola),
-                          env=torchrun_env(0, 2, port))
-    try:
-        message = hemiola.refused("train", hemiola.job, "--quiet", "cluster.join_timeout_s=1",
-                                  env=torchrun_env(1, 2, port))
-        assert "secret" in message
-    finally:
-        kill_and_wait(first)
-
-
 def test_a_secret_file_that_other_users_can_read_is_rejected(hemiola):
-    message = hemiola.refused("train", hemiola.job, secret_setting(hemiola, 0o644),
-                              env=torchrun_env(0, 2, free_port()))
+    os.chmod(hemiola.write("secret", "0123456789abcdef0123456789abcdef\n"), 0o644)
+    env = task_environment(0, 2, free_port())
+    del env["HEMIOLA_TOKEN"]
+    message = hemiola.refused("train", hemiola.job, "cluster.secret_file=secret", env=env)
     assert "chmod 600" in message
 
 
-def test_garbage_sent_to_the_rendezvous_port_does_not_disturb_a_job(hemiola):
-    port = free_port()
-    first = hemiola.start("train", hemiola.job, "--quiet", env=torchrun_env(0, 2, port))
-    second = None
-    try:
-        def connected():
-            try:
-                return socket.create_connection(("127.0.0.1", rendezvous_port(port)))
-            except OSError:
-                return None
-        wait_until(connected)
-        garbage = [os.urandom(4096), b"GET / HTTP/1.1\r\n\r\n", b"\xff" * 100_000, b""]
-        strangers = [connected() for _ in garbage]
-        for stranger, bytes_ in zip(strangers, garbage):
-            try:
-                stranger.sendall(bytes_)
-            except OSError:
-                pass  # the node has already closed the connection
-        second = hemiola.start("train", hemiola.job, "--quiet", env=torchrun_env(1, 2, port))
-        assert second.wait(timeout=60) == 0, second.stderr.read()
-        assert first.wait(timeout=60) == 0, first.stderr.read()
-        for stranger in strangers:
-            stranger.close()
-        assert hemiola.summary()["nodes"] == 2
-    finally:
-        kill_and_wait(first)
-        if second:
-            kill_and_wait(second)
+class WaitingJob:
+    """The first of two tasks."""
+
+    def __init__(self, hemiola):
+        self.hemiola, self.port = hemiola, free_port()
+        self.first = hemiola.start("train", hemiola.job, "--quiet",
+                                   env=task_environment(0, 2, self.port))
+
+    def finish(self, *args):
+        """Starts the second task with these arguments, and returns the run's summary."""
+        self.hemiola.train("--quiet", *args, env=task_environment(1, 2, self.port))
+        assert self.first.wait(timeout=60) == 0, self.first.stderr.read()
+        assert self.hemiola.summary()["nodes"] == 2
+        return self.hemiola.summary()
+
+
+@pytest.fixture(name="waiting")
+def waiting_job(hemiola):
+    job = WaitingJob(hemiola)
+    yield job
+    kill_and_wait(job.first)
+
+
+def test_the_settings_of_the_first_task_apply_to_all(waiting):
+    assert len(waiting.finish("train.epochs=9")["epochs"]) == 4
+
+
+def test_a_task_with_another_token_is_refused_and_does_no_harm(hemiola, waiting):
+    env = {**task_environment(1, 2, waiting.port), "HEMIOLA_TOKEN": "0123456789abcdef" * 2}
+    assert "token" in hemiola.refused("train", hemiola.job, "--quiet", env=env)
+    waiting.finish()
+
+
+def test_garbage_sent_to_the_port_of_the_launcher_does_not_disturb_a_job(waiting):
+    def connected():
+        try:
+            return socket.create_connection(("127.0.0.1", launcher_port(waiting.port)))
+        except OSError:
+            return None
+
+    wait_until(connected, while_running=[waiting.first])
+    garbage = [os.urandom(4096), b"GET / HTTP/1.1\r\n\r\n", b"\xff" * 100_000, b""]
+    strangers = [connected() for _ in garbage]
+    for stranger, bytes_ in zip(strangers, garbage):
+        try:
+            stranger.sendall(bytes_)
+        except OSError:
+            pass  # the launcher has already closed the connection
+    waiting.finish()
+    for stranger in strangers:
+        stranger.close()
 
 
 def test_real_data_reach_their_known_quality(hemiola):

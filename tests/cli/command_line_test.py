@@ -10,7 +10,8 @@ import subprocess
 
 import pytest
 
-from conftest import EVENTS, alive, free_port, kill_and_wait, nodes_of, time_limit, wait_until
+from conftest import (EVENTS, TOKEN, alive, descendants, free_port, kill_and_wait, nodes_of,
+                      time_limit, wait_until)
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGING_SCHEMES = ["allreduce", "local(4)", "outer(4)", "diloco(4)", "groups(2, 2)",
@@ -150,30 +151,32 @@ def test_nodes_can_talk_over_tcp(hemiola):
     assert hemiola.summary()["bytes_sent"] > 0
 
 
-LAUNCHERS = {
-    "torchrun": lambda r, n, port: (
-        {"RANK": r, "WORLD_SIZE": n, "LOCAL_RANK": r, "MASTER_ADDR": "127.0.0.1",
-         "MASTER_PORT": port}, []),
-    "open mpi": lambda r, n, port: (
-        {"OMPI_COMM_WORLD_RANK": r, "OMPI_COMM_WORLD_SIZE": n, "OMPI_COMM_WORLD_LOCAL_RANK": r,
-         "OMPI_COMM_WORLD_LOCAL_SIZE": n, "PMIX_NAMESPACE": "prte-" + port}, []),
-    "slurm": lambda r, n, port: (
-        {"SLURM_PROCID": r, "SLURM_NTASKS": n, "SLURM_LOCALID": r, "SLURM_JOB_ID": port,
-         "SLURM_STEP_ID": "0", "SLURM_STEP_NODELIST": "localhost"}, []),
-    "kubernetes": lambda r, n, port: (
-        {"JOB_COMPLETION_INDEX": r}, ["--nodes", n, "--rendezvous", "tcp:127.0.0.1:" + port]),
+SCHEDULERS = {
+    "torchrun": lambda r, n, port: {
+        "RANK": r, "WORLD_SIZE": n, "LOCAL_RANK": r, "MASTER_ADDR": "127.0.0.1",
+        "MASTER_PORT": port},
+    "open mpi": lambda r, n, port: {
+        "OMPI_COMM_WORLD_RANK": r, "OMPI_COMM_WORLD_SIZE": n, "OMPI_COMM_WORLD_LOCAL_RANK": r,
+        "OMPI_COMM_WORLD_LOCAL_SIZE": n, "PMIX_NAMESPACE": "prte-" + port},
+    "slurm": lambda r, n, port: {
+        "SLURM_PROCID": r, "SLURM_NTASKS": n, "SLURM_LOCALID": r, "SLURM_JOB_ID": port,
+        "SLURM_STEP_ID": "0", "SLURM_STEP_NODELIST": "localhost"},
 }
 
 
-@pytest.mark.parametrize("launcher", LAUNCHERS)
-def test_nodes_that_a_launcher_has_started_find_each_other(hemiola, launcher):
+@pytest.mark.parametrize("scheduler", SCHEDULERS)
+def test_tasks_that_a_scheduler_has_started_find_each_other(hemiola, scheduler):
     port = str(free_port())
-    nodes = []
+    tasks = []
     for rank in range(3):
-        env, words = LAUNCHERS[launcher](str(rank), "3", port)
-        nodes.append(hemiola.start("train", hemiola.job, *words, f"--events=events{rank}", env=env))
-    outputs = [node.communicate(timeout=60) for node in nodes]
-    assert [node.returncode for node in nodes] == [0, 0, 0], outputs
+        env = {**SCHEDULERS[scheduler](str(rank), "3", port), "HEMIOLA_TOKEN": TOKEN}
+        tasks.append(hemiola.start("train", hemiola.job, f"--events=events{rank}", env=env))
+    try:
+        outputs = [task.communicate(timeout=60) for task in tasks]
+    finally:
+        for task in tasks:
+            task.kill()
+    assert [task.returncode for task in tasks] == [0, 0, 0], outputs
     assert hemiola.summary()["nodes"] == 3
     assert [e["epoch"] for e in hemiola.events("epoch_finished", "events0")] == [1, 2, 3, 4]
     assert outputs[1] == outputs[2] == ("", "")
@@ -240,7 +243,7 @@ def test_under_nohup_a_hangup_does_not_stop_the_run(hemiola, nodes):
                         preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
     try:
         wait_until(lambda: has_finished_an_epoch(hemiola))
-        for pid in [run.pid, *nodes_of(run.pid)]:
+        for pid in [run.pid, *descendants(run.pid)]:
             os.kill(pid, signal.SIGHUP)
         epochs = hemiola.epochs_done()
         # Epochs are so short that several of them may pass before a run reacts to a signal.
@@ -371,13 +374,14 @@ def test_a_node_that_is_killed_during_startup_also_ends_the_job(hemiola):
 
 
 @pytest.mark.timed
-def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
+def test_the_agent_and_its_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", *LONG)
     try:
         wait_until(lambda: has_finished_an_epoch(hemiola))
-        nodes = nodes_of(run.pid)
+        started = descendants(run.pid)
+        assert len(started) == 4
         run.kill()
-        wait_until(lambda: not any(alive(pid) for pid in nodes), seconds=time_limit(2))
+        wait_until(lambda: not any(map(alive, started)), seconds=time_limit(2))
     finally:
         kill_and_wait(run)
 

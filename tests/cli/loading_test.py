@@ -4,7 +4,8 @@ import signal
 
 import pytest
 
-from conftest import EVENTS, STALL_1MS, Hemiola, free_port, kill_and_wait, nodes_of, wait_until
+from conftest import (EVENTS, STALL_1MS, Hemiola, free_port, kill_and_wait, nodes_of,
+                      task_environment, wait_until)
 
 RATINGS = "".join(f"{u}\t{i}\t{(u + i) % 5}\n" for u in range(60) for i in range(50))
 JOB = ["data.kind=ratings", "data.train=ratings.tsv", "train.evaluate_every=0", *STALL_1MS]
@@ -28,7 +29,7 @@ class SlowFile:
 
 
 class IsolatedNodes:
-    """Two nodes of one job, each with its own folder and its own copy of the data."""
+    """Two tasks of one job, each with its own folder and its own copy of the data."""
 
     def __init__(self, hemiola, *args):
         self.args = [*JOB, *args]
@@ -42,8 +43,7 @@ class IsolatedNodes:
 
     def start(self):
         for rank, runner in enumerate(self.runners):
-            environment = {"RANK": str(rank), "WORLD_SIZE": "2", "LOCAL_RANK": str(rank),
-                           "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(self.port)}
+            environment = task_environment(rank, 2, self.port)
             with open(runner.folder / "said", "w", encoding="utf-8") as stderr_file:
                 self.nodes.append(runner.start("train", "job.toml", *self.args, EVENTS,
                                                env=environment, stderr=stderr_file))

@@ -1,10 +1,11 @@
-"""Nodes without a shared file system: only some have the data, and node 0 has the run folder."""
+"""Tasks without a shared file system: only some have the data, and the first has the run folder."""
 
 import json
 import shutil
+import subprocess
 
 import pytest
-from conftest import free_port, kill_and_wait, wait_until
+from conftest import free_port, kill_and_wait, task_environment, wait_until
 
 JOB = """
 [data]
@@ -19,7 +20,7 @@ dim = 4
 
 
 class IsolatedNodes:
-    """Three nodes, each in a folder of its own."""
+    """Three tasks, each in a folder of its own. That of the first is hidden from the others."""
 
     def __init__(self, hemiola):
         self.hemiola, self.port, self.nodes = hemiola, free_port(), []
@@ -36,9 +37,11 @@ class IsolatedNodes:
             (self.folders[rank] / "r.txt").write_text(text)
 
     def start_node(self, rank, *args):
-        return self.hemiola.start("train", "job.toml", "--rendezvous", f"tcp:127.0.0.1:{self.port}",
-                                  *args, env={"RANK": str(rank), "WORLD_SIZE": "3"},
-                                  cwd=self.folders[rank])
+        hiding = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none ../0 && exec "$@"', "sh"]
+        return subprocess.Popen(
+            [*(hiding if rank > 0 else []), self.hemiola.program, "train", "job.toml", *args],
+            env=self.hemiola.environment(task_environment(rank, 3, self.port)), text=True,
+            cwd=self.folders[rank], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
     def start(self, *args):
         self.nodes = [self.start_node(rank, *args) for rank in range(3)]
@@ -57,6 +60,8 @@ class IsolatedNodes:
 
 @pytest.fixture(name="cluster")
 def isolated_nodes(hemiola):
+    if subprocess.run(["unshare", "-m", "true"], check=False).returncode != 0:
+        pytest.skip("needs a namespace of mounts")
     cluster = IsolatedNodes(hemiola)
     yield cluster
     for node in cluster.nodes:
@@ -82,13 +87,12 @@ def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, clu
     assert done.returncode == 0 and len(done.stdout.splitlines()) >= 3, done.stderr
 
 
-def test_with_a_membership_store_nodes_resume_from_the_checkpoint_of_node_0(hemiola, cluster):
+def test_nodes_resume_from_the_checkpoint_of_the_first_task(hemiola, cluster):
     exact = ["sync.scheme=bsp", "sync.strict=true", "--out=run"]
-    store = f"cluster.membership_dir={hemiola.folder / 'store'}"
     cluster.give_data(0, 1, 2)
 
     def train(*args):
-        cluster.start(*exact, store, *args)
+        cluster.start(*exact, *args)
         cluster.finish()
         lines = (cluster.folders[0] / "run/metrics.jsonl").read_text().splitlines()
         return json.loads(lines[-1])["loss"]
@@ -113,56 +117,7 @@ def test_a_restarted_process_inherits_the_rows_that_a_resumed_job_has_kept(hemio
     hemiola.wait_for_nodes(nodes[0], file="events", nodes=2)
     nodes[2] = cluster.start_node(2, *endless)
     # Without the other 100 users, it would be refused for having different data.
-    hemiola.wait_for_nodes(nodes[2], file="events", nodes=3, nodes_lost=1)
-
-
-def test_with_a_membership_store_a_classifier_refuses_other_classes(hemiola):
-    store = f"cluster.membership_dir={hemiola.folder / 'store'}"
-    hemiola.write("t.csv", "size,age,label\n" + "1.5,3,cat\n2.5,4,dog\n" * 300)
-    hemiola.succeed("train", "t.csv", "train.epochs=1")
-    hemiola.write("t.csv", "size,age,label\n" + "1.5,3,fish\n2.5,4,dog\n" * 300)
-    done, _ = hemiola.run_with_events("train", "t.csv", "--resume", "--nodes=2", store)
-    assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
-
-
-def ratings_around(mean):
-    lines = (f"u{i % 50},i{i % 23},{mean + i % 3}\n" for i in range(900))
-    return "user,item,rating\n" + "".join(lines)
-
-
-def prices_around(mean):
-    return "size,age,price\n" + "".join(f"{i % 7},{i % 5},{mean + i / 100}\n" for i in range(900))
-
-
-def clicks_with_step(step):
-    return "user,item\n" + "".join(f"u{i % 50},i{(i // 50 * step + i) % 40}\n" for i in range(900))
-
-
-def documents_with_step(step):
-    return "".join(f"w{i % 9} w{i * step % 9} w{i % 4} w1\n" for i in range(300))
-
-
-@pytest.mark.parametrize("file, text_for, kind", [
-    ("r.csv", ratings_around, "mf"), ("t.csv", prices_around, "linear"),
-    ("c.csv", clicks_with_step, "ranking"), ("d.txt", documents_with_step, "lda")])
-def test_with_a_membership_store_only_the_same_data_are_resumed(hemiola, file, text_for, kind):
-    train = ["train", file, f"model.kind={kind}"]
-    with_store = ["--resume", "--nodes=2", f"cluster.membership_dir={hemiola.folder / 'store'}"]
-    hemiola.write(file, text_for(1))
-    hemiola.succeed(*train, "train.epochs=1")
-    hemiola.succeed(*train, *with_store, "train.epochs=2")
-    hemiola.write(file, text_for(2))
-    done, _ = hemiola.run_with_events(*train, *with_store, "train.epochs=3")
-    assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
-
-
-def test_with_a_membership_store_a_mean_from_the_data_of_an_earlier_resume_is_not_replaced(hemiola):
-    for epochs, resume in (1, []), (2, ["--resume"]):
-        hemiola.write("r.csv", ratings_around(epochs))
-        hemiola.succeed("train", "r.csv", f"train.epochs={epochs}", *resume)
-    done, _ = hemiola.run_with_events("train", "r.csv", "--resume", "train.epochs=3", "--nodes=2",
-                                      f"cluster.membership_dir={hemiola.folder / 'store'}")
-    assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
+    hemiola.wait_for_nodes(nodes[0], file="events", nodes=3, nodes_lost=1)
 
 
 def test_data_that_only_the_last_node_has_are_sent_once(cluster):

@@ -5,7 +5,8 @@ import signal
 
 import pytest
 
-from conftest import STALL_1MS, alive, children, free_port, kill_and_wait, nodes_of, wait_until
+from conftest import (STALL_1MS, alive, descendants, free_port, kill_and_wait, nodes_of,
+                      task_environment, wait_until)
 
 # With these settings, runs with the same seed give bit-identical results.
 EXACT = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
@@ -60,7 +61,7 @@ def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola)
     run = hemiola.start("train", hemiola.job, *args, "train.epochs=2")
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 2, while_running=[run])
-        started = children(run.pid)
+        started = descendants(run.pid)
         wait_until(lambda: (hemiola.folder / "runs/job/2/model").exists(), while_running=[run])
     finally:
         kill_and_wait(run)
@@ -72,10 +73,8 @@ def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola)
 
 
 def start_rank(hemiola, rank, port, *args, folder=None):
-    env = {"RANK": str(rank), "WORLD_SIZE": "2", "LOCAL_RANK": str(rank),
-           "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
     kwargs = {"cwd": folder} if folder else {}
-    return hemiola.start("train", hemiola.job, *args, env=env, **kwargs)
+    return hemiola.start("train", hemiola.job, *args, env=task_environment(rank, 2, port), **kwargs)
 
 
 def wait_for_success(processes):
@@ -93,11 +92,11 @@ def test_the_processes_of_each_launched_job_agree_on_one_run_folder(hemiola):
         assert sorted(p.name for p in model.iterdir()) == [
             "factors.0.safetensors", "factors.1.safetensors", "known.txt", "manifest.json"]
     assert not (hemiola.folder / "runs/job/4").exists()
-    # Only node 0 is told which run to resume. The other node learns it from node 0.
+    # Only the first task is told which run to resume.
     port = free_port()
-    nodes = [start_rank(hemiola, 0, port, "train.epochs=6", "--resume", "job/2"),
+    tasks = [start_rank(hemiola, 0, port, "train.epochs=6", "--resume", "job/2"),
              start_rank(hemiola, 1, port, "train.epochs=6", "--resume")]
-    wait_for_success(nodes)
+    wait_for_success(tasks)
     assert hemiola.summary("runs/job/2")["resumed"]["checkpoint"].startswith("runs/job/2/")
     assert len(hemiola.summary("runs/job/2")["epochs"]) == 6
     assert len(hemiola.summary("runs/job/3")["epochs"]) == 4
@@ -112,7 +111,7 @@ def test_a_run_with_the_same_number_on_another_machine_is_not_overwritten(hemiol
     wait_for_success([start_rank(hemiola, 0, port), start_rank(hemiola, 1, port, folder=remote)])
     assert content(remote / "runs/job/1") == before
     assert not (remote / "runs/job/2").exists()
-    for part in range(2):  # node 1 has sent its shard to node 0
+    for part in range(2):
         assert (hemiola.folder / f"runs/job/1/model/factors.{part}.safetensors").exists()
 
 

@@ -46,7 +46,7 @@ def test_a_built_in_model_is_simulated_with_its_real_job_and_writes_no_files(hem
     assert hemiola.run("train", "ratings.txt", *settings, "--nodes", nodes).returncode == 0
     path = hemiola.folder / "runs/shop/1/record.json"
     record = json.loads(path.read_text())
-    forged = dict.fromkeys(["data.cache", "checkpoint.dir", "cluster.membership_dir"], "planted")
+    forged = dict.fromkeys(["data.cache", "checkpoint.dir", "cluster.secret_file"], "planted")
     record["run"]["settings"].update(forged)
     record["run"]["written_settings"] += forged
     path.write_text(json.dumps(record))

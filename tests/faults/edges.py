@@ -37,16 +37,17 @@ SCHEMES += [[f"sync.scheme={scheme}", *RATINGS] for scheme in (
 AIMS = ["start", "last epoch", "checkpoint", "model", "summary", "middle"]
 
 
+def children(pid):
+    return pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+
+
 def nodes_of(launcher):
-    """The process ids of the launcher's nodes, in the order in which they were started."""
-    found = []
+    """The process ids of the launcher's nodes, in the order in which its agent has started them."""
     try:
-        for pid in pathlib.Path(f"/proc/{launcher}/task/{launcher}/children").read_text().split():
-            if b"\0node\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes():
-                found.append(int(pid))
+        return [int(pid) for agent in children(launcher) for pid in children(agent)
+                if b"\0node\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()]
     except OSError:
-        pass
-    return found
+        return []
 
 
 def epochs_in(out):

@@ -14,7 +14,7 @@ import time
 import pytest
 
 import edges
-from conftest import EVENTS, STALL_1MS, free_port, kill_and_wait, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, TOKEN, free_port, kill_and_wait, nodes_of, wait_until
 from resume_test import checkpoints_of, kill_all, metrics_of, model_of
 
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=40000"]
@@ -284,18 +284,19 @@ def test_a_node_may_fail_while_the_folder_for_temporary_files_is_full(hemiola, d
 
 # ---- SkyPilot and Kubeflow
 
-@pytest.mark.parametrize("launcher", ["SkyPilot", "Kubeflow"])
-def test_nodes_started_by_skypilot_or_kubeflow_train_together(hemiola, launcher):
+@pytest.mark.parametrize("scheduler", ["SkyPilot", "Kubeflow"])
+def test_tasks_started_by_skypilot_or_kubeflow_train_together(hemiola, scheduler):
     port = free_port()
     env, rank, args = {
         "SkyPilot": ({"SKYPILOT_NUM_NODES": "2", "SKYPILOT_NODE_IPS": "127.0.0.1\n127.0.0.1"},
-                     "SKYPILOT_NODE_RANK", [f"--rendezvous=tcp:127.0.0.1:{port}"]),
+                     "SKYPILOT_NODE_RANK", [f"--listen=127.0.0.1:{port}"]),
         "Kubeflow": ({"PET_NNODES": "2", "PET_MASTER_ADDR": "127.0.0.1",
-                      "PET_MASTER_PORT": str(port)}, "PET_NODE_RANK", [])}[launcher]
+                      "PET_MASTER_PORT": str(port)}, "PET_NODE_RANK", [])}[scheduler]
+    env["HEMIOLA_TOKEN"] = TOKEN
     assert hemiola.refused("train", hemiola.job, env=env) == (
-        f"started by {launcher}, but {rank} is missing")
-    nodes = [hemiola.start("train", hemiola.job, *args, env={**env, rank: n}) for n in "01"]
-    assert f"{launcher} has started 2 nodes" in [wait_for_exit(node, 0) for node in nodes][0]
+        f"started by {scheduler}, but {rank} is missing")
+    tasks = [hemiola.start("train", hemiola.job, *args, env={**env, rank: n}) for n in "01"]
+    assert f"{scheduler} has started 2 tasks" in [wait_for_exit(task, 0) for task in tasks][0]
     assert hemiola.summary()["nodes"] == 2
 
 

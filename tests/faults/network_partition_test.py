@@ -1,26 +1,25 @@
-"""Network partitions between real nodes: which side continues, and which exits."""
+"""Network partitions between real nodes: which side continues, and which stops."""
 
 import os
 import shutil
+import signal
 import subprocess
 
 import pytest
 
-from conftest import STALL_1MS, kill_and_wait, wait_until
-from namespaces import ADDRESS, ip, three_machines
+from conftest import (EVENTS, STALL_1MS, TOKEN, alive, kill_and_wait, nodes_of, task_environment,
+                      wait_until)
+from namespaces import ADDRESS, HOSTS, ip, three_machines
 
 NAME = f"hemiola-cut-{os.getpid()}"  # a run that is killed leaves its namespaces behind
 NAMESPACES = [f"{NAME}-{n}" for n in range(3)]
-SWITCH = f"{NAME}-switch"
-JOB = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "model.kind=count",
-       "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2", "cluster.workers=1",
-       *STALL_1MS]
-
-
-@pytest.fixture(name="network")
-def network_of_three():
-    with three_machines(NAME):
-        yield
+SWITCH, SWITCH_ADDRESS = f"{NAME}-switch", ADDRESS.format(100)
+PORT = 29517
+EXAMPLES = 40_000
+JOB = ["train", "job.toml", "data.kind=synthetic", "data.generator=numbers", "model.kind=count",
+       f"data.examples={EXAMPLES}", "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2",
+       "cluster.workers=1", "--quiet"]
+ENDLESS = [*JOB, *STALL_1MS, "train.epochs=20000", EVENTS]
 
 
 def set_link(n, state):
@@ -37,136 +36,156 @@ def drop_incoming(n, *others):
     subprocess.run(["ip", "netns", "exec", NAMESPACES[n], "nft", rules], check=True)
 
 
-def run_etcd(hemiola, namespace, address):
-    if not shutil.which("etcd"):
-        pytest.skip("etcd is not here: apt-get install etcd-server")
-    url = f"http://{address}:2379"
-    etcd = subprocess.Popen(["ip", "netns", "exec", namespace, "etcd", "--listen-client-urls", url,
-                             "--advertise-client-urls", url, "--data-dir", hemiola.folder / "etcd",
-                             "--log-level", "error"])
-    yield url
-    kill_and_wait(etcd)
-
-
-@pytest.fixture(name="etcd_at_1")
-def etcd_beside_node_1(hemiola, network):
-    yield from run_etcd(hemiola, NAMESPACES[1], ADDRESS.format(2))
-
-
-@pytest.fixture(name="etcd_for_all")
-def etcd_on_the_switch(hemiola, network):
-    ip("-n", SWITCH, "address", "add", ADDRESS.format(100) + "/24", "dev", "bridge")
-    ip("-n", SWITCH, "link", "set", "lo", "up")
-    yield from run_etcd(hemiola, SWITCH, ADDRESS.format(100))
-
-
 class Cluster:
-    """Three nodes that were started by hand, each in a namespace of its own."""
+    """Three machines with one node each. Only the launcher sees the run's folder."""
 
-    def __init__(self, hemiola, *settings):
-        self.folder = hemiola.folder
-        (self.folder / "job.toml").write_text("")
-        secret = self.folder / "secret"
-        secret.write_text(os.urandom(32).hex())
-        secret.chmod(0o600)
-        self.nodes = []
-        for n, namespace in enumerate(NAMESPACES):
-            env = {"RANK": str(n), "WORLD_SIZE": "3", "MASTER_ADDR": ADDRESS.format(1),
-                   "MASTER_PORT": "29517"}
-            self.nodes.append(subprocess.Popen(
-                ["ip", "netns", "exec", namespace, hemiola.program, "train", "job.toml", *JOB,
-                 "cluster.secret_file=secret", *settings, "--quiet", "--out", f"out{n}",
-                 f"--events=events{n}"],
-                cwd=self.folder, env=hemiola.environment(env), text=True,
-                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+    def __init__(self, hemiola):
+        self.hemiola = hemiola
+        self.launcher = None
+        self.machines = []  # the process that was started for each of them
+        self.first_nodes = []
+        hemiola.write("job.toml", "")
+        (hemiola.folder / "runs").mkdir()
 
-    def epochs(self):
-        """The largest number of epochs that any node has recorded. Only a leader records them."""
-        histories = self.folder.glob("out*/metrics.jsonl")
-        return max((len(h.read_text().splitlines()) for h in histories), default=0)
+    def start_as_tasks(self, *settings):
+        """The launcher is the task of machine 0."""
+        for n in range(3):
+            self._add_machine(n, [*ENDLESS, *settings], task_environment(n, 3, PORT, HOSTS[0]),
+                              has_own_disk=n > 0)
+            self.launcher = self.machines[0]
+            if n == 1:
+                self._await_agent(n)
+        self._await_training()
 
-    def await_epochs(self, count):
-        wait_until(lambda: self.epochs() >= count, while_running=self.nodes)
+    def start_with_launcher_at(self, namespace, host, *settings):
+        address, token = f"{host}:{PORT}", {"HEMIOLA_TOKEN": TOKEN}
+        self.launcher = self._start("launcher", namespace, [], token, [
+            *ENDLESS, *settings, "--nodes=3", "--started-by=Ray", f"--listen={address}"])
+        for n in range(3):
+            self._add_machine(n, ["join", address], token, has_own_disk=True)
+            self._await_agent(n)
+        self._await_training()
 
-    def wait_for_exit(self, n, seconds):
-        stderr = self.nodes[n].communicate(timeout=seconds)[1]
-        return stderr, self.nodes[n].returncode
+    def _start(self, name, namespace, prefix, env, args):
+        with open(self.hemiola.folder / f"{name}.log", "w") as log:
+            return subprocess.Popen(
+                ["ip", "netns", "exec", namespace, *prefix, self.hemiola.program, *args],
+                cwd=self.hemiola.folder, env=self.hemiola.environment(env), stdout=log, stderr=log)
 
-    def stop(self):
-        for node in self.nodes:
-            kill_and_wait(node)
+    def _add_machine(self, n, args, env, has_own_disk):
+        prefix = ["sh", "-c", 'mount -t tmpfs none runs && exec "$@"', "sh"] if has_own_disk else []
+        self.machines.append(self._start(n, NAMESPACES[n], prefix, env, args))
+
+    def _await_agent(self, n):
+        """Nodes are numbered in the order in which their agents arrive."""
+        joined = f"/proc/{self.machines[n].pid}/cwd/runs/.joined"
+        wait_until(lambda: os.path.exists(joined), while_running=[self.launcher, *self.machines])
+
+    def _await_training(self):
+        wait_until(lambda: len(self.hemiola.events("epoch_finished")) >= 5,
+                   while_running=[self.launcher, *self.machines])
+        self.first_nodes = [nodes_of(machine.pid)[0] for machine in self.machines]
+        for n, node in enumerate(self.first_nodes):
+            with open(f"/proc/{node}/environ") as variables:
+                assert f"RANK={n}" in variables.read().split("\0")
+
+    def output_of(self, name):
+        return (self.hemiola.folder / f"{name}.log").read_text()
+
+    def surviving_first_nodes(self):
+        return [n for n, node in enumerate(self.first_nodes) if alive(node)]
+
+    def await_end_of_node(self, n):
+        wait_until(lambda: n not in self.surviving_first_nodes())
+
+    def stop_after_one_loss(self):
+        """Checks that the job has never begun again, and that its counts lack no update."""
+        hemiola = self.hemiola
+        self.launcher.send_signal(signal.SIGINT)
+        assert self.launcher.wait(timeout=120) == 130
+        summary = hemiola.summary()
+        assert len(hemiola.events("run_started")) == 1
+        assert (summary["survived"]["nodes_lost"], summary["survived"]["rows_lost"]) == (1, 0)
+        assert summary["checkpoints"]["written"] > summary["checkpoints"]["failed"] == 0
+        hemiola.succeed("inspect", "job")
+        epochs = len(summary["epochs"]) + 1
+        hemiola.succeed(*JOB, "--resume", "--nodes=2", f"train.epochs={epochs}")
+        assert hemiola.summary()["samples"] == EXAMPLES * epochs
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0
+
+    def close(self):
+        for process in filter(None, [self.launcher, *self.machines]):
+            kill_and_wait(process)
+        for log in sorted(self.hemiola.folder.glob("*.log")):
+            print(f"{log.name}:\n{log.read_text()}")  # a failing test shows this
 
 
-def test_a_node_cut_off_from_the_leader_exits_and_the_others_continue(hemiola, network):
-    cluster = Cluster(hemiola, "train.epochs=40")
-    try:
-        cluster.await_epochs(5)
-        set_link(2, "down")
-        stderr, status = cluster.wait_for_exit(2, seconds=15)
-        assert status != 0 and "node 0 was lost: node 0 has been silent for" in stderr, stderr
-        assert "it stored the membership" in stderr, stderr
-        stderr, status = cluster.wait_for_exit(0, seconds=120)
-        assert status == 0, stderr
-        summary = hemiola.summary("out0")
-        assert summary["survived"]["nodes_lost"] == 1, stderr
-        # Each node has its own folder here, but the leader's folder still gets all shards.
-        assert summary["checkpoints"]["written"] > summary["checkpoints"]["failed"] == 0, stderr
-        assert hemiola.run("inspect", "out0").returncode == 0, stderr
-    finally:
-        cluster.stop()
+@pytest.fixture(name="cluster")
+def cluster_on_a_switch(hemiola):
+    with three_machines(NAME):
+        ip("-n", SWITCH, "address", "add", SWITCH_ADDRESS + "/24", "dev", "bridge")
+        ip("-n", SWITCH, "link", "set", "lo", "up")
+        cluster = Cluster(hemiola)
+        yield cluster
+        cluster.close()
 
 
-def test_a_leader_that_is_cut_off_from_all_other_nodes_stops_training(hemiola, network):
-    cluster = Cluster(hemiola, "train.epochs=20000")
-    try:
-        cluster.await_epochs(5)
-        set_link(0, "down")
-        stderr, status = cluster.wait_for_exit(0, seconds=20)
-        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, stderr
-        for n in (1, 2):
-            assert cluster.wait_for_exit(n, seconds=20)[1] != 0
-    finally:
-        cluster.stop()
+def test_a_node_cut_off_from_the_leader_exits_and_the_others_continue(hemiola, cluster):
+    cluster.start_as_tasks("cluster.patience_s=5")
+    set_link(2, "down")
+    hemiola.wait_for_nodes(cluster.launcher, nodes=2, nodes_lost=1)
+    assert cluster.machines[2].wait(timeout=120) == 75
+    assert cluster.surviving_first_nodes() == [0, 1]
+    cluster.stop_after_one_loss()
+    assert cluster.machines[1].wait(timeout=60) == 130
+
+
+def test_a_leader_that_is_cut_off_from_all_other_nodes_stops_training(hemiola, cluster):
+    """It reaches the launcher but has no quorum, and for the others it is the reverse."""
+    cluster.start_as_tasks("cluster.patience_s=5")
+    set_link(0, "down")
+    cluster.await_end_of_node(0)
+    assert [cluster.machines[n].wait(timeout=120) for n in (1, 2)] == [75, 75]
+    assert not cluster.surviving_first_nodes()
+    assert not [event for event in hemiola.events("nodes_changed") if event["nodes_lost"]]
 
 
 @pytest.mark.parametrize("cut", [lambda: set_link(0, "down"), lambda: drop_incoming(0, 1, 2)],
                          ids=["link", "firewall"])
-def test_the_side_that_reaches_etcd_continues_even_without_the_leader(hemiola, etcd_at_1, cut):
-    cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36",
-                      "cluster.patience_s=10")
-    try:
-        cluster.await_epochs(5)
-        cut()
-        stderr, status = cluster.wait_for_exit(0, seconds=30)  # 2 s of silence plus patience_s
-        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, stderr
-        assert "the membership store has not answered for" in stderr, stderr
-        stderr, status = cluster.wait_for_exit(1, seconds=120)
-        assert status == 0 and hemiola.memberships("events1")[-1] == 2, stderr
-    finally:
-        cluster.stop()
+def test_the_side_that_reaches_the_launcher_continues_even_without_the_leader(hemiola, cluster,
+                                                                              cut):
+    cluster.start_with_launcher_at(NAMESPACES[1], HOSTS[1], "cluster.patience_s=10")
+    cut()
+    hemiola.wait_for_nodes(cluster.launcher, nodes=2, nodes_lost=1)
+    cluster.await_end_of_node(0)
+    assert cluster.surviving_first_nodes() == [1, 2]
+    cluster.stop_after_one_loss()
 
 
-def test_one_of_two_disconnected_nodes_is_removed_although_both_reach_etcd(hemiola, etcd_at_1):
-    cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36")
-    try:
-        cluster.await_epochs(5)
-        drop_incoming(2, 0)  # blocking one direction is enough
-        stderr, status = cluster.wait_for_exit(2, seconds=30)
-        assert status == 75 and hemiola.failure_codes("events2") == {"removed"}, stderr
-        stderr, status = cluster.wait_for_exit(0, seconds=120)
-        assert status == 0 and hemiola.memberships("events0")[-1] == 2, stderr
-    finally:
-        cluster.stop()
+def test_a_machine_that_was_cut_off_gets_a_new_node_when_the_network_heals(hemiola, cluster):
+    cluster.start_with_launcher_at(SWITCH, SWITCH_ADDRESS)
+    set_link(0, "down")
+    hemiola.wait_for_nodes(cluster.launcher, nodes=2, nodes_lost=1)
+    set_link(0, "up")
+    hemiola.wait_for_nodes(cluster.launcher, nodes=3, nodes_joined=1)
+    assert cluster.surviving_first_nodes() == [1, 2]
+    cluster.stop_after_one_loss()
 
 
-def test_a_leader_that_receives_only_from_etcd_is_removed_and_evicts_nobody(hemiola, etcd_for_all):
-    cluster = Cluster(hemiola, f"cluster.etcd={etcd_for_all}", "train.epochs=20")
-    try:
-        cluster.await_epochs(5)
-        drop_incoming(0, 1, 2)
-        assert [cluster.wait_for_exit(n, seconds=120)[1] for n in range(3)] == [75, 0, 0]
-        summary = hemiola.summary("out1")
-        assert summary["survived"]["nodes_lost"] == 1 and summary["survived"]["rows_lost"] == 0
-        assert summary["final"]["metrics"]["missing"] == 0
-    finally:
-        cluster.stop()
+def test_one_of_two_disconnected_nodes_is_removed_and_its_replacement_is_relayed(hemiola, cluster):
+    cluster.start_with_launcher_at(NAMESPACES[1], HOSTS[1])
+    drop_incoming(2, 0)  # blocking one direction is enough
+    hemiola.wait_for_nodes(cluster.launcher, nodes=2, nodes_lost=1)
+    hemiola.wait_for_nodes(cluster.launcher, nodes=3, nodes_joined=1)
+    assert cluster.surviving_first_nodes() == [0, 1]
+    cluster.stop_after_one_loss()
+
+
+def test_a_leader_that_receives_only_from_the_launcher_is_removed_and_evicts_nobody(hemiola,
+                                                                                    cluster):
+    cluster.start_with_launcher_at(SWITCH, SWITCH_ADDRESS)
+    drop_incoming(0, 1, 2)
+    hemiola.wait_for_nodes(cluster.launcher, nodes=2, nodes_lost=1)
+    hemiola.wait_for_nodes(cluster.launcher, nodes=3, nodes_joined=1)
+    assert cluster.surviving_first_nodes() == [1, 2]
+    cluster.stop_after_one_loss()

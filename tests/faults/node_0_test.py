@@ -1,12 +1,12 @@
-"""A job survives the loss of node 0 if its launcher or a shared folder holds the membership."""
+"""A job survives the loss of node 0 as long as it has its launcher, and otherwise saves."""
 
 import fcntl
 import os
-import pathlib
 import signal
 
 import pytest
-from conftest import EVENTS, STALL_1MS, alive, free_port, kill_and_wait, nodes_of, wait_until
+from conftest import (EVENTS, STALL_1MS, alive, free_port, kill_and_wait, local_agent_of, nodes_of,
+                      task_environment, wait_until)
 from namespaces import HOSTS, host_options, three_machines
 
 EXAMPLES = 20_000
@@ -107,91 +107,108 @@ def test_nodes_save_and_end_if_the_launcher_is_frozen_when_a_node_fails(hemiola,
     hemiola.wait_for_event(launcher, "run_started", lambda event: event["resumed_from"])
 
 
-@pytest.fixture(name="start_rank")
-def external_launcher(hemiola):
-    hemiola.write("job.toml", JOB)
+@pytest.fixture(name="start_task")
+def scheduler(hemiola):
     port, started = free_port(), []
 
-    def start(rank, *args):
-        environment = {"RANK": str(rank), "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1",
-                       "MASTER_PORT": str(port)}
-        started.append(hemiola.start("train", hemiola.job, EVENTS, *args, env=environment))
+    def start(rank, *args, tasks=2):
+        started.append(hemiola.start("train", hemiola.job, EVENTS, *args,
+                                     env=task_environment(rank, tasks, port)))
         return started[-1]
 
     yield start
-    for node in started:
-        kill_and_wait(node)
+    for task in started:
+        kill_and_wait(task)
 
 
-def finish(nodes, status=0):
-    stderr = [node.communicate(timeout=120)[1] for node in nodes]
-    assert [node.returncode for node in nodes] == [status] * len(nodes), stderr
+def finish(processes, status=0):
+    stderr = [process.communicate(timeout=120)[1] for process in processes]
+    assert [process.returncode for process in processes] == [status] * len(processes), stderr
     return stderr
 
 
-def test_with_a_shared_folder_node_0_may_fail_nodes_join_and_the_job_runs_again(hemiola,
-                                                                                start_rank):
-    store = ["cluster.membership_dir=members", "cluster.max_nodes=3"]
-
-    def wait_for_nodes(count, joined):
-        wait_until(lambda: any((event["nodes"], event["nodes_joined"]) == (count, joined)
-                               for event in hemiola.events("nodes_changed")), while_running=nodes)
-        wait_for_epochs(hemiola, 2, nodes)
-
-    nodes = [start_rank(rank, *store, *STALL_1MS) for rank in range(2)]
-    wait_for_epochs(hemiola, 2, nodes)
-    kill_and_wait(nodes.pop(0))
-    wait_for_nodes(1, joined=0)
-    nodes += [start_rank(rank, *store, *STALL_1MS) for rank in (0, 2)]
-    wait_for_nodes(3, joined=2)
-    for node in nodes:
-        node.send_signal(signal.SIGTERM)
-    finish(nodes, status=130)
-    assert hemiola.summary()["survived"]["nodes_lost"] == 1
+def test_under_a_scheduler_node_0_is_replaced_a_task_returns_and_the_job_runs_again(hemiola,
+                                                                                    start_task):
+    hemiola.write("job.toml", JOB)
+    first, second = (start_task(rank, *STALL_1MS) for rank in range(2))
+    wait_for_epochs(hemiola, 2, [first, second])
+    os.kill(nodes_of(first.pid)[0], signal.SIGKILL)
+    hemiola.wait_for_nodes(first, nodes=2, nodes_lost=1, nodes_joined=1)
+    kill_and_wait(second)
+    hemiola.wait_for_nodes(first, nodes=1, nodes_lost=2)
+    second = start_task(1, *STALL_1MS)
+    hemiola.wait_for_nodes(first, nodes=2, nodes_joined=2)
+    for task in first, second:
+        task.send_signal(signal.SIGTERM)
+    finish([first, second], status=130)
+    assert hemiola.summary()["survived"]["nodes_lost"] == 2
     check_every_epoch_is_complete(hemiola.summary())
 
-    finish([start_rank(rank, *store, "train.epochs=3") for rank in range(2)])
-    assert len(hemiola.summary("runs/job")["epochs"]) == 3
-
-
-def test_the_files_of_a_job_that_failed_long_ago_do_not_block_the_next(hemiola, start_rank):
-    store = "cluster.membership_dir=members"
-    nodes = [start_rank(rank, store, *STALL_1MS) for rank in range(2)]
-    wait_for_epochs(hemiola, 1, nodes)
-    for node in nodes:
-        node.send_signal(signal.SIGSTOP)
-    for node in nodes:
-        kill_and_wait(node)
-    for file in hemiola.folder.glob("members/*/*"):
-        os.utime(file, (0, file.stat().st_mtime - 3600))
-    # This timeout is shorter than the lease.
-    finish([start_rank(rank, store, "train.epochs=3", "cluster.join_timeout_s=30")
-            for rank in range(2)])
+    finish([start_task(rank, "train.epochs=3") for rank in range(2)])
     assert len(hemiola.summary()["epochs"]) == 3
 
 
-def test_node_0_locks_the_run_that_it_resumes_while_it_waits_for_the_others(hemiola, start_rank):
-    options = ["cluster.membership_dir=members", "--out=out", "--resume=auto"]
-    finish([start_rank(rank, *options, "train.epochs=2") for rank in range(2)])
-    first = start_rank(0, *options, "train.epochs=4", "cluster.join_timeout_s=120")
-
-    def has_chosen_its_run():
-        """The node opens its sockets only afterwards. Its standard input may be a socket too."""
-        descriptors = pathlib.Path(f"/proc/{first.pid}/fd").iterdir()
-        return any(int(fd.name) > 2 and "socket" in os.path.realpath(fd) for fd in descriptors)
-
-    wait_until(has_chosen_its_run, while_running=[first])
+def test_the_first_task_locks_the_run_that_it_resumes_while_it_waits_for_the_others(hemiola,
+                                                                                    start_task):
+    options = ["--out=out", "--resume=auto", "cluster.join_timeout_s=120"]
+    finish([start_task(rank, *options, "train.epochs=2") for rank in range(2)])
+    first = start_task(0, *options, "train.epochs=4")
+    wait_until(lambda: local_agent_of(first.pid), while_running=[first])
     assert "still running" in hemiola.refused("train", hemiola.job, "--out=out", "--resume")
-    finish([first, start_rank(1, *options, "train.epochs=4", "cluster.join_timeout_s=120")])
+    finish([first, start_task(1, *options, "train.epochs=4")])
     assert len(hemiola.summary("out")["epochs"]) == 4
 
 
-def test_a_run_that_was_still_locked_when_node_0_started_gives_the_retry_code(hemiola, start_rank):
-    options = ["cluster.membership_dir=members", "--out=out", "--resume=auto"]
-    finish([start_rank(rank, *options, "train.epochs=2") for rank in range(2)])
+def test_a_run_that_was_still_locked_when_the_first_task_started_gives_the_retry_code(hemiola,
+                                                                                      start_task):
+    options = ["--out=out", "--resume=auto"]
+    finish([start_task(rank, *options, "train.epochs=2") for rank in range(2)])
     with open(hemiola.folder / "out/lock") as lock:
         fcntl.lockf(lock, fcntl.LOCK_SH)  # as a node of the last attempt does until it fails
-        finish([start_rank(rank, *options, "train.epochs=4") for rank in range(2)], status=75)
+        finish([start_task(0, *options, "train.epochs=4")], status=75)
+
+
+def has_checkpoint(hemiola):
+    return any(hemiola.run_folder().glob("checkpoints/*/manifest.json"))
+
+
+@pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "relocate")])
+def test_survivors_write_a_checkpoint_and_wait_for_their_launcher(hemiola, victim, placement):
+    hemiola.write("job.toml", JOB)
+    args = ["--nodes=3", f"sync.placement={placement}", "--quiet"]
+    run = hemiola.start("train", hemiola.job, *args, *STALL_1MS, EVENTS)
+    try:
+        wait_for_epochs(hemiola, 5, [run])
+        run.send_signal(signal.SIGSTOP)
+        os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
+        wait_until(lambda: has_checkpoint(hemiola))
+        hemiola.train(*args, "--resume=runs/job/1/checkpoints/ckpt-000001", "--out=rescued",
+                      f"train.epochs={hemiola.epochs_done() + 2}")
+        assert hemiola.summary("rescued")["resumed"]["epoch"] >= 4
+        assert hemiola.summary("rescued")["final"]["metrics"]["missing"] == 0
+        run.send_signal(signal.SIGCONT)
+        hemiola.wait_for_nodes(run, nodes=3, nodes_lost=1)
+        run.send_signal(signal.SIGINT)
+        stderr, = finish([run], status=130)
+        assert "an emergency checkpoint of epoch" in stderr, stderr
+        assert "resumed" not in hemiola.summary()
+        assert hemiola.summary()["survived"]["rows_lost"] == 0, stderr
+        check_every_epoch_is_complete(hemiola.summary())
+    finally:
+        kill_and_wait(run)
+
+
+@pytest.mark.parametrize("scheme", ["rotate", "merge", "allreduce"])
+def test_without_the_first_task_the_others_save_and_the_run_resumes(hemiola, start_task, scheme):
+    args = [f"sync.scheme={scheme}", "train.batch_size=64", "cluster.patience_s=5", "--quiet"]
+    tasks = [start_task(rank, *args, *STALL_1MS, "train.epochs=20000", tasks=3)
+             for rank in range(3)]
+    wait_for_epochs(hemiola, 6, tasks)
+    kill_and_wait(tasks[0])
+    finish(tasks[1:], status=75)
+    hemiola.train(*args, "--nodes=3", "--resume", f"train.epochs={hemiola.epochs_done() + 4}")
+    losses = [epoch["loss"] for epoch in hemiola.summary()["epochs"]]
+    assert hemiola.summary()["resumed"]["epoch"] >= 5 and max(losses[5:]) < losses[3]
 
 
 def test_the_launcher_restarts_a_job_whose_last_member_stays_suspended(hemiola):
@@ -208,21 +225,3 @@ def test_the_launcher_restarts_a_job_whose_last_member_stays_suspended(hemiola):
         assert not alive(nodes[0])
     finally:
         kill_and_wait(run)
-
-
-def test_a_job_that_depends_on_node_0_warns_once_and_names_the_settings_to_fix_it(start_rank):
-    def warnings(*args):
-        stderr = finish([start_rank(rank, "train.epochs=1", *args) for rank in range(2)])
-        return [line for line in "".join(stderr).splitlines() if "loss of node 0" in line]
-
-    warning, = warnings()
-    assert "cluster.membership_dir" in warning and "cluster.etcd" in warning
-    assert not warnings("cluster.membership_dir=members")
-    assert not warnings("cluster.on_loss=end")
-
-
-def test_unusable_membership_stores_are_refused(hemiola):
-    two = ["train", hemiola.job, "--nodes=2", "cluster.membership_dir=job.toml/members"]
-    assert "only one" in hemiola.refused(*two, "cluster.etcd=http://localhost:1")
-    done = hemiola.run(*two)
-    assert done.returncode == 1 and "cluster.membership_dir" in done.stderr, done.stderr

@@ -1,4 +1,4 @@
-"""On one machine no secret has to be configured, and yet other users cannot join a job."""
+"""Under a scheduler no token has to be configured, and yet other users cannot join a job."""
 
 import os
 import pwd
@@ -8,12 +8,13 @@ import tempfile
 
 import pytest
 
-from conftest import free_port, kill_and_wait
+from conftest import free_port, kill_and_wait, task_environment, wait_until
 
 
-def torchrun_env(rank, port):
-    return {"RANK": str(rank), "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1",
-            "MASTER_PORT": str(port)}
+def environment_without_token(rank, port, home):
+    environment = {**task_environment(rank, 2, port), "HOME": str(home)}
+    del environment["HEMIOLA_TOKEN"]
+    return environment
 
 
 def test_another_user_of_this_machine_cannot_become_a_node(hemiola):
@@ -21,24 +22,26 @@ def test_another_user_of_this_machine_cannot_become_a_node(hemiola):
         pytest.skip("only root can act as another user")
     port = free_port()
     nobody = pwd.getpwnam("nobody")
-    first = hemiola.start("train", hemiola.job, env=torchrun_env(0, port))
+    first = hemiola.start("train", hemiola.job, "cluster.join_timeout_s=120",
+                          env=environment_without_token(0, port, hemiola.folder))
     try:
+        token = hemiola.folder / ".hemiola/token"
+        wait_until(token.exists, while_running=[first])
+        assert token.stat().st_mode & 0o077 == 0
         with tempfile.TemporaryDirectory() as folder:
             shutil.copy(hemiola.program, folder)
             shutil.copy(hemiola.job, folder)
             shutil.chown(folder, nobody.pw_uid)
             stranger = subprocess.run(
                 [f"{folder}/hemiola", "train", "job.toml", "--quiet"], cwd=folder, text=True,
-                env=torchrun_env(1, port), capture_output=True, timeout=60, check=False,
-                user=nobody.pw_uid, group=nobody.pw_gid, extra_groups=[])
-            assert sorted(os.listdir(folder)) == ["hemiola", "job.toml"]
+                env=environment_without_token(1, port, folder), capture_output=True, timeout=60,
+                check=False, user=nobody.pw_uid, group=nobody.pw_gid, extra_groups=[])
+            assert set(os.listdir(folder)) - {".hemiola"} == {"hemiola", "job.toml"}
         assert stranger.returncode == 1 and stranger.stderr.count("\n") == 1, stranger
-        assert "node 0 refused this node: the two have different secrets" in stranger.stderr
-        second = hemiola.run("train", hemiola.job, env=torchrun_env(1, port))
-        assert second.returncode == 0, second.stderr
+        assert "token" in stranger.stderr
+        hemiola.train(env=environment_without_token(1, port, hemiola.folder))
         output = "".join(first.communicate(timeout=60))
         assert first.returncode == 0, output
-        assert "refused node 1: the two have different secrets" in output, output
         assert hemiola.summary()["nodes"] == 2
     finally:
         kill_and_wait(first)

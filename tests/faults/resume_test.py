@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from conftest import EVENTS, STALL_1MS, children, kill_and_wait, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, descendants, kill_and_wait, nodes_of, wait_until
 from model_files import damage_values, flip_bit, largest_shard, model_of
 
 EPOCHS = 6
@@ -267,14 +267,14 @@ def last_intact_checkpoint_epoch(hemiola):
 
 
 def kill_all(run):
-    """Kills the launcher and its children. All are frozen first, so that none is restarted."""
-    processes = [run.pid, *children(run.pid)]
+    """Kills the launcher and all below it. All are frozen first, so that none is restarted."""
+    processes = [run.pid, *descendants(run.pid)]
     for pid in processes:
         try:
             os.kill(pid, signal.SIGSTOP)
         except ProcessLookupError:
             pass
-    for pid in processes + children(run.pid):
+    for pid in processes + descendants(run.pid):
         try:
             os.kill(pid, signal.SIGKILL)
         except ProcessLookupError:

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from conftest import (EVENTS, STALL_1MS, children, kill_and_await_replacement, kill_and_wait,
+from conftest import (EVENTS, STALL_1MS, kill_and_await_replacement, kill_and_wait, local_agent_of,
                       nodes_of, time_limit, wait_until)
 from resume_test import last_intact_checkpoint_epoch
 
@@ -97,13 +97,15 @@ def test_a_frozen_node_is_dropped_and_learns_of_it_when_it_resumes(hemiola):
         kill_and_wait(run)
 
 
-def test_a_run_survives_a_restart_of_the_membership_store_and_a_later_node_failure(hemiola):
-    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)")
+def test_a_run_survives_a_restart_of_its_agent_and_a_later_node_failure(hemiola):
+    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)",
+                        "checkpoint.every=2 epochs", EVENTS)
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 2)
-        store = [p for p in children(run.pid) if p not in nodes_of(run.pid)]
-        kill_and_await_replacement(run, store[0])
-        wait_until(lambda: hemiola.epochs_done() >= 5)
+        wait_until(lambda: last_intact_checkpoint_epoch(hemiola) >= 2, while_running=[run])
+        os.kill(local_agent_of(run.pid), signal.SIGKILL)
+        hemiola.wait_for_event(run, "run_started", lambda event: event["resumed_from"])
+        before = len(hemiola.events("epoch_finished"))
+        wait_until(lambda: len(hemiola.events("epoch_finished")) > before, while_running=[run])
         os.kill(nodes_of(run.pid)[1], signal.SIGKILL)
         stderr, summary = finish(hemiola, run)
         assert summary["survived"]["nodes_lost"] == 1, stderr
@@ -326,28 +328,19 @@ def peak_megabytes(pid):
     return int(found[1]) / 1024 if found else 0
 
 
-def role_of(pid):
-    """Reads the role from the command line. None if the process is still starting or has exited."""
-    try:
-        args = pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
-    except OSError:
-        return None
-    return "node" if b"node" in args else "store" if b"membership-store" in args else None
-
-
 def peaks_of(hemiola, epochs, kills):
     """Trains while killing nodes in turn, and returns the peak megabytes of any process by role."""
     out = f"peaks-{kills}"
     run = hemiola.start("train", hemiola.job, *BIG, f"train.epochs={epochs}", "--out", out)
-    peaks = {"launcher": 0, "store": 0, "node": 0}
+    peaks = {"launcher": 0, "agent": 0, "node": 0}
     killed = 0
     try:
         while run.poll() is None:
             nodes = nodes_of(run.pid)
-            for pid in [run.pid, *children(run.pid)]:
-                role = "launcher" if pid == run.pid else role_of(pid)
-                if role:
-                    peaks[role] = max(peaks[role], peak_megabytes(pid))
+            roles = {run.pid: "launcher", local_agent_of(run.pid): "agent"}
+            for pid in filter(None, [*roles, *nodes]):
+                role = roles.get(pid, "node")
+                peaks[role] = max(peaks[role], peak_megabytes(pid))
             done = hemiola.epochs_done(out)
             if killed < kills and len(nodes) == 4 and done >= 3 + 6 * killed:
                 os.kill(nodes[killed % 4], signal.SIGKILL)
@@ -365,7 +358,7 @@ def test_peak_memory_stays_bounded_under_repeated_node_failures(hemiola):
     # During a membership change a node holds its old rows, its new rows, and those in transit.
     assert faulty["node"] < 2.2 * fault_free["node"] + 32, (fault_free, faulty)
     assert faulty["launcher"] < 1.2 * fault_free["launcher"] + 2, (fault_free, faulty)
-    assert faulty["store"] < 1.2 * fault_free["store"] + 2, (fault_free, faulty)
+    assert faulty["agent"] < 1.2 * fault_free["agent"] + 2, (fault_free, faulty)
 
 
 def kill_while_rotating(hemiola, epochs, *settings):

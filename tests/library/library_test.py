@@ -11,7 +11,8 @@ import signal
 import subprocess
 
 import pytest
-from conftest import EVENTS, ROOT, Hemiola, children, free_port, kill_and_wait, wait_until
+from conftest import (EVENTS, ROOT, Hemiola, children, free_port, kill_and_wait, local_agent_of,
+                      task_environment, wait_until)
 
 EXAMPLES = ROOT / "examples/library"
 PAGE = (ROOT / "docs/guides/own-programs.md").read_text()
@@ -67,7 +68,11 @@ int main(int argc, char** argv) try {
         table.push({n % 20}, {1}), run.step();
         if (++pushes != 15 || run.id() != node || access("done", F_OK) == 0) continue;
         std::ofstream("done");
-        if (what == "kill_with_store") rename("members", "gone"), std::ofstream("members");
+        if (what == "kill_with_launcher") {
+          int launcher = 0;
+          while (!(std::ifstream("launcher") >> launcher)) usleep(1000);
+          kill(launcher, SIGKILL);
+        }
         if (what.starts_with("kill")) raise(SIGKILL);
         if (what == "exit") _exit(7);
         if (what == "error") throw hemiola::Error("mine", hemiola::ErrorCode::diverged);
@@ -188,7 +193,7 @@ def run(here, command):
 
 
 def process_of(job, rank):
-    return next(pid for pid in children(job.pid) if f"RANK={rank}".encode() in
+    return next(pid for pid in children(local_agent_of(job.pid)) if f"RANK={rank}".encode() in
                 pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"))
 
 
@@ -421,12 +426,19 @@ def test_a_count_is_exact_when_a_node_fails_in_a_block(here, what, node):
     assert [event["nodes_lost"] for event in here.events("run_finished")] == [1]
 
 
-def test_a_count_is_exact_after_a_node_has_failed_together_with_the_membership_store(here):
+def start_tasks(here, count, *args):
+    port = free_port()
+    return [here.start("run", *args, env=task_environment(rank, count, port))
+            for rank in range(count)]
+
+
+def test_a_count_is_exact_after_a_node_has_failed_together_with_the_launcher(here):
     """An emergency checkpoint, which is written after 3 seconds, would have half-done blocks."""
-    (here.folder / "members").mkdir()
-    done = here.run("run", "-n", "3", "--out=out", "cluster.membership_dir=members",
-                    "cluster.patience_s=5", "./probe", "kill_with_store", "2")
-    assert done.returncode == 75, done.stderr
+    tasks = start_tasks(here, 3, "--out=out", "cluster.patience_s=5", "./probe",
+                        "kill_with_launcher", "0")
+    here.write("launcher", str(tasks[0].pid))
+    outputs = [task.communicate(timeout=120) for task in tasks]
+    assert [task.returncode for task in tasks] == [-signal.SIGKILL, 75, 75], outputs
     printed = run(here, "hemiola run -n 2 --out=out --resume=auto ./probe nothing -1").split()
     assert printed.count("right") == 1 and "wrong" not in printed
 
@@ -461,34 +473,20 @@ def test_hosts_are_reached_over_ssh_and_a_killed_node_is_replaced(here):
     assert hosts == ["127.0.0.1", "localhost"]
 
 
-@pytest.mark.parametrize("rank, size", [
-    ("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"), ("JOB_COMPLETION_INDEX", "UNUSED"),
-    ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
-def test_a_program_takes_its_rank_from_the_variables_of_other_launchers(here, rank, size):
-    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
-    nodes = [subprocess.Popen(["./probe", "join", "-1", at, "cluster.nodes=3"], cwd=here.folder,
-                              env={rank: str(n), size: "3"}, text=True, stdout=subprocess.PIPE)
-             for n in range(3)]
-    assert [node.communicate(timeout=120)[0] for node in nodes] == ["right\n", "", ""]
-    assert [node.returncode for node in nodes] == [0, 0, 0]
+def test_the_tasks_of_a_scheduler_run_a_program_together(here):
+    tasks = start_tasks(here, 3, "./probe", "join", "-1")
+    assert [task.communicate(timeout=120)[0] for task in tasks] == ["right\n", "", ""]
+    assert [task.returncode for task in tasks] == [0, 0, 0]
     assert here.summary("runs/probe")["nodes"] == 3
 
 
-def test_a_node_of_another_job_is_refused_and_does_no_harm(here):
-    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
-
-    def start_node(rank, name):
-        return subprocess.Popen(["./probe", "join", "-1", at, f"job.name={name}"], cwd=here.folder,
-                                env={"RANK": str(rank), "WORLD_SIZE": "2"}, text=True,
-                                stdout=subprocess.PIPE)
-
-    first = start_node(0, "ours")
-    try:
-        assert start_node(1, "theirs").communicate(timeout=120)[0] == "other_job\n"
-        assert start_node(1, "ours").wait(120) == 0
-        assert first.communicate(timeout=120)[0] == "right\n"
-    finally:
-        kill_and_wait(first)
+@pytest.mark.parametrize("rank, size", [("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"),
+                                        ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
+def test_a_program_that_a_scheduler_starts_without_an_agent_names_the_command(here, rank, size):
+    done = subprocess.run(["./ratings", "ratings.tsv"], cwd=here.folder, env={rank: "1", size: "3"},
+                          text=True, capture_output=True, timeout=120)
+    assert done.returncode == 1 and "hemiola run" in done.stderr, done.stderr
+    assert not (here.folder / "runs").exists()
 
 
 def test_hemiola_run_starts_any_command_line(hemiola):
