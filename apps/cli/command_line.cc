@@ -26,7 +26,7 @@ namespace {
 struct RawArguments {
   std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
   std::optional<uint64_t> seed;
-  std::string rendezvous, hosts;
+  std::string hosts, started_by;
   std::string stall, latency, jitter, bandwidth, cost;
   std::vector<std::string> slow_nodes, kills, restarts;
   std::string throws;
@@ -48,6 +48,13 @@ void add_run_options(CLI::App& app, Command& command, RawArguments& raw) {
                "print only the summary, as JSON, on standard output");
   app.add_flag("-q,--quiet", command.config.output.quiet, "print only warnings and errors");
   app.add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
+}
+
+void add_removed_option(CLI::App& app, const std::string& name, const std::string& advice) {
+  const auto refuse = [=](const std::string&) {
+    throw Error(name + " no longer exists; " + advice);
+  };
+  app.add_option_function<std::string>(name, refuse)->group("");
 }
 
 void add_events(CLI::App& app, Command& command) {
@@ -78,9 +85,8 @@ void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
          "`auto` starts a new run if there is no checkpoint; RUN/model starts from that model")
       ->expected(0, 1)
       ->type_name("[RUN]");
-  app.add_option("--rendezvous", raw.rendezvous,
-                 "address of node 0, if no launcher provides it (cluster.rendezvous)")
-      ->type_name("tcp:HOST:PORT");
+  add_removed_option(app, "--rendezvous",
+                     "give the first machine's address with --listen HOST:PORT");
   app.add_option("--min-nodes", raw.min_nodes,
                  "end the job, or with --listen wait, if fewer nodes remain (cluster.min_nodes; "
                  "default: 1)")
@@ -100,19 +106,19 @@ void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
       ->type_name("COMMAND");
 }
 
-void add_ray(CLI::App& app, Command& command) {
-  // The `hemiola` that pip installs handles --on itself. It passes --node-program, a proxy that
-  // starts each node in a Ray actor. So --on reaches this parser only by mistake.
+void add_ray(CLI::App& app, RawArguments& raw) {
+  // The `hemiola` that pip installs handles --on itself. It passes --started-by, and starts
+  // an agent for each node. So --on reaches this parser only by mistake.
   app.add_option("--on", "start the nodes on a Ray cluster")
       ->type_name("ray")
       ->check([](const std::string&) {
         return "the only value is `ray`, which needs the `hemiola` that pip installs "
                "(docs/python/ray.md)";
       });
-  app.add_option("--node-program", command.launching.program)->group("");
+  app.add_option("--started-by", raw.started_by)->group("");
 }
 
-void add_resize_options(CLI::App& app, Command& command, const char* node_help) {
+void add_resize_options(CLI::App& app, Command& command) {
   app.add_option("job", command.job_file, "the job's file or name; not needed with --out")
       ->type_name("JOB");
   app.add_option("settings", command.overrides, "settings that override the job file's")
@@ -121,13 +127,12 @@ void add_resize_options(CLI::App& app, Command& command, const char* node_help) 
   app.add_option("-n,--nodes", command.nodes.count, "number of nodes (default: 1)")
       ->check(CLI::Range(1U, 4096U))
       ->type_name("N");
-  app.add_option("--node", command.nodes.nodes, node_help)->type_name("K")->allow_extra_args(false);
 }
 
 void add_join_options(CLI::App& app, Command& command) {
-  add_resize_options(
-      app, command,
-      "start this node on this machine, for a job that an external launcher has started");
+  add_resize_options(app, command);
+  add_removed_option(app, "--node",
+                     "start a launcher with --listen, and write `hemiola join ADDRESS`");
   app.get_option("job")->description(
       "the launcher's HOST:PORT; or the file or name of a job on this machine");
   add_fleet_options(app, command);
@@ -401,17 +406,19 @@ void fill_what_if_question(Command& command, const RawArguments& raw, const CLI:
 void apply_fleet_options(Command& command, const RawArguments& raw) {
   LaunchOptions& launching = command.launching;
   launching.hosts = parse_hosts(raw.hosts, raw.nodes);
-  launching.starts_nodes = raw.nodes != 0u || launching.listen.empty();
-  if (launching.starts_nodes && (raw.nodes || !launching.hosts.empty())) {
+  launching.job_words = {command.verb == Verb::run ? "run" : "train"};
+  if (command.verb == Verb::train) launching.job_words.push_back(command.job_file);
+  launching.job_words.insert(launching.job_words.end(), command.overrides.begin(),
+                             command.overrides.end());
+  command.nodes_option = raw.nodes;
+  if (!raw.started_by.empty()) launching.task = SchedulerTask{raw.started_by};
+  if (launching.task || (raw.nodes == 0u && !launching.listen.empty())) launching.own_nodes = 0;
+  if (raw.nodes ? raw.nodes != launching.own_nodes : !launching.hosts.empty()) {
     command.overrides.push_back(
         fmt::format("cluster.nodes={}", raw.nodes.value_or(launching.hosts.size())));
   }
   if (const std::string& file = command.joining.token_file; !file.empty())
     command.overrides.push_back("cluster.secret_file=" + file);
-  if (launching.port != 0 && !launching.has_fleet())
-    throw Error("--port is for a job on several machines; add --listen or --hosts");
-  if (!launching.program.empty() && launching.has_fleet())
-    throw Error("Ray chooses the machines; leave out --listen and --hosts");
 }
 
 void apply_raw_arguments(Command& command, const RawArguments& raw) {
@@ -419,12 +426,11 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
   const auto override_with = [&](const char* key, const auto& value) {
     if (value) command.overrides.push_back(key + ("=" + std::to_string(*value)));
   };
-  apply_fleet_options(command, raw);
   override_with("cluster.workers", raw.workers);
   override_with("cluster.min_nodes", raw.min_nodes);
   override_with("cluster.max_nodes", raw.max_nodes);
   override_with("job.seed", raw.seed);
-  if (!raw.rendezvous.empty()) command.overrides.push_back("cluster.rendezvous=" + raw.rendezvous);
+  apply_fleet_options(command, raw);
   apply_faults(command.config.faults, raw);
   if (command.verb == Verb::sim) {
     apply_simulation_options(command.config.simulation, raw);
@@ -435,9 +441,8 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
 
 std::optional<std::string> unknown_command(std::string_view word) {
   static constexpr std::string_view kCommands[] = {
-      "train",   "run",     "join",   "leave",   "sim",
-      "options", "data",    "export", "predict", "inspect",
-      "report",  "compare", "runs",   "node",    "membership-store"};
+      "train",  "run",     "join",    "leave",  "sim",     "options", "data",
+      "export", "predict", "inspect", "report", "compare", "runs",    "node"};
   if (word.starts_with("-") ||
       std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
     return std::nullopt;
@@ -461,9 +466,9 @@ std::optional<std::string> unknown_command(std::string_view word) {
 
 CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   CLI::App* run = app.add_subcommand("run", "launch your own program: run -n 4 ./mine ...");
-  run->add_option(
-         "-n,--nodes", raw.nodes,
-         "node processes (cluster.nodes); with the Python package, `gpu` means one per GPU")
+  run->add_option("-n,--nodes", raw.nodes,
+                  "node processes, or under a scheduler those of each task; with the Python "
+                  "package, `gpu` means one per GPU")
       ->check(CLI::Range(0, 1024))
       ->type_name("N");
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
@@ -558,10 +563,9 @@ std::optional<EarlyExit> check_target(Command& command) {
 }
 
 Command for_joining_launcher(Command command) {
-  if (!command.overrides.empty() || !command.config.folder.empty() ||
-      !command.nodes.nodes.empty()) {
+  if (!command.overrides.empty() || !command.config.folder.empty()) {
     throw Error(
-        "the launcher chooses the settings, the folder and the nodes' numbers; leave them out of "
+        "the launcher chooses the settings and the folder; leave them out of "
         "`hemiola join ADDRESS`");
   }
   command.verb = Verb::join_launcher;
@@ -577,7 +581,7 @@ Verb verb_named(std::string_view name) {
       {"data", Verb::data},       {"export", Verb::export_model},
       {"predict", Verb::predict}, {"inspect", Verb::inspect},
       {"report", Verb::report},   {"compare", Verb::compare},
-      {"runs", Verb::runs},       {"membership-store", Verb::serve_membership}};
+      {"runs", Verb::runs}};
   for (const auto& [known, verb] : kVerbs) {
     if (known == name) return verb;
   }
@@ -618,16 +622,20 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   add_report_commands(app, command.reporting);
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
   app.add_subcommand("node", "")->group("");
-  CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");
   for (CLI::App* a : {train, sim}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/N, with the next run number N");
   add_out(*sim, command, "runs/NAME/sim/N, with the next run number N");
   for (CLI::App* a : {train, run, sim}) add_events(*a, command);
   for (CLI::App* a : {train, run, sim}) add_faults(*a, command, raw);
   add_launch_options(*train, command, raw);
-  for (CLI::App* starter : {train, run}) add_ray(*starter, command);
+  for (CLI::App* starter : {train, run}) add_ray(*starter, raw);
   add_join_options(*join, command);
-  add_resize_options(*leave, command, "remove this node (default: those with the highest numbers)");
+  add_resize_options(*leave, command);
+  leave
+      ->add_option("--node", command.nodes.nodes,
+                   "remove this node (default: those with the highest numbers)")
+      ->type_name("K")
+      ->allow_extra_args(false);
   add_simulation_options(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
   options->add_flag("--all", command.all_options, "every setting, not only the common ones");
@@ -637,7 +645,6 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   add_inspect(*inspected, command.inspecting);
   listed->add_option("--delete", command.listing.remove, "delete these runs and their checkpoints")
       ->type_name("NAME/7");
-  serve_membership->add_option("path", command.store_socket)->required();
   if (argc == 1) return EarlyExit{2, app.help()};
   if (const auto unknown = unknown_command(argv[1])) return EarlyExit{2, *unknown};
   try {

@@ -19,7 +19,7 @@
 
 namespace hemiola {
 
-// `node` and `serve_membership` are internal. `join_launcher` is `join` with an address.
+// `node` is internal. `join_launcher` is `join` with an address.
 enum class Verb : uint8_t {
   train,
   run,
@@ -32,7 +32,6 @@ enum class Verb : uint8_t {
   leave,
   node,
   join_launcher,
-  serve_membership,
   inspect,
   report,
   compare,
@@ -59,18 +58,17 @@ struct Command {
   // that run, and any flag in `job_only_flags` is an error.
   whatif::Question question;
   std::vector<std::string> job_only_flags;
-  // Its `command` is set for Verb::run and Verb::join_launcher. Its `program` is empty unless the
-  // user has given one.
+  // Its `command` is set for Verb::run and Verb::join_launcher.
   LaunchOptions launching;
+  std::optional<uint32_t> nodes_option;  // --nodes
   JoinOptions joining;
   NodesOptions nodes;
   DataSetOptions data;
   ExportOptions exporting;
   PredictOptions predicting;
   InspectOptions inspecting;
-  RunsOptions listing;       // for Verb::runs
-  ReportOptions reporting;   // for Verb::report and Verb::compare
-  std::string store_socket;  // for Verb::serve_membership: the path of the socket
+  RunsOptions listing;      // for Verb::runs
+  ReportOptions reporting;  // for Verb::report and Verb::compare
 };
 
 // The result of a usage error, or of a request for help or the version.

@@ -73,8 +73,10 @@ int execute_command(Command& command) {
       if (const auto run = run_named(command.job_file)) return what_if_command(*run, command);
       return job_command(command);
     case Verb::train:
+      adapt_to_scheduler(command);
       return job_command(command);
     case Verb::run:
+      adapt_to_scheduler(command);
       return run_command(command);
     case Verb::join:
     case Verb::leave:
@@ -83,8 +85,6 @@ int execute_command(Command& command) {
       return node_command();
     case Verb::join_launcher:
       return join_command(command);
-    case Verb::serve_membership:
-      serve_membership_store(command.store_socket);
     case Verb::options:
       return print_text(settings_help(command.model, command.all_options));
     case Verb::data:

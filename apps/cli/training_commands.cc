@@ -90,27 +90,20 @@ Job job_of_launcher() {
   return job;
 }
 
-int train_on_own_nodes(const Job& job, const Config& config, LaunchOptions launching = {}) {
-  if (job.engine.nodes() == 1 && !job.engine.survives() && !launching.has_fleet() &&
-      launching.program.empty()) {
+int train(const Job& job, const Config& config, LaunchOptions launching) {
+  const bool is_alone = job.engine.nodes() == 1 && !job.engine.survives() && launching.is_local();
+  if (is_alone || has_supervisor())
     return exit_code_of([&] { run(config, training_program(job)); });
-  }
-  if (!launching.starts_nodes) launching.inputs = data_files_of(job);
-  if (!launching.listen.empty() && job.engine.shares_memory() &&
+  if (launching.own_nodes == 0u) launching.inputs = data_files_of(job);
+  if (!launching.listen.empty() && !launching.task && job.engine.shares_memory() &&
       job.engine.text("cluster.min_nodes") == "1") {
     EventStream(config.output)
         .log(Level::warning,
              "a built-in model chooses its scheme for the nodes with which it begins; to make good "
              "use of several machines, wait for them with --min-nodes");
   }
-  if (launching.program.empty()) launching.program = this_program();
+  launching.program = this_program();
   return launch(config, launching);
-}
-
-// Trains as one of several nodes that were started externally. The leader reports on the run.
-int train_as_node(const Job& job, Config config, const LaunchPlace& place) {
-  config.frontend->place = place;
-  return exit_code_of([&] { run(config, training_program(job)); });
 }
 
 // Saves the job that was guessed for a data file as job.toml in the run's folder.
@@ -165,75 +158,55 @@ class GuessedJobFile {
   bool write_deferred_ = false;
 };
 
-// Detects an external launcher. This must precede the validation of the job, because the number of
-// nodes determines which settings are compatible.
-std::optional<LaunchPlace> external_launcher(const JobText& text) {
-  const auto number = [&](const char* key) {
-    return static_cast<uint32_t>(std::strtoul(text.last(key).c_str(), nullptr, 10));
-  };
-  LaunchHints hints{.rendezvous = text.last("cluster.rendezvous"),
-                    .max_nodes = number("cluster.max_nodes")};
-  if (number("cluster.nodes") > 1) hints.size = number("cluster.nodes");
-  return find_place(environment(), hints);
-}
-
-// Joins a job whose membership is stored in etcd or in a shared folder, regardless of how its other
-// nodes were started.
-int join_manually(const Job& job, const Command& command) {
-  const std::string rendezvous = job.engine.text("cluster.rendezvous");
-  if (command.nodes.nodes.size() != 1 || rendezvous.empty()) {
-    throw Error(
-        "to join a job that another launcher has started, give the node's number with --node and "
-        "the address of node 0 with cluster.rendezvous");
-  }
-  const uint32_t node = command.nodes.nodes[0];
-  if (node >= job.engine.max_nodes()) {
-    throw Error(
-        fmt::format("there is no node {} in a job of at most {} nodes (cluster.max_nodes); nodes "
-                    "are numbered from 0",
-                    node, job.engine.max_nodes()));
-  }
-  print(command.config, fmt::format("joining as node {}\n", node));
-  return train_as_node(job, config_for(job, command.config),
-                       {.launcher = "hand",
-                        .rank = node,
-                        .size = job.engine.nodes(),
-                        .rendezvous = rendezvous,
-                        .later = true});
-}
-
 }  // namespace
 
+// This must precede the validation of the job, because the number of nodes determines which
+// settings are compatible.
+void adapt_to_scheduler(Command& command) {
+  LaunchOptions& launching = command.launching;
+  const auto task = launching.task ? std::nullopt : find_task(environment());
+  if (task && task->is_batch_script && !command.nodes_option && launching.is_local()) {
+    throw Error(
+        fmt::format("this command runs in the batch script itself, and would leave {} of "
+                    "Slurm's tasks idle; put `srun` before it, or give --nodes",
+                    task->size - 1));
+  }
+  if (task && !task->is_batch_script) {
+    if (!launching.hosts.empty() || command.nodes_option == 0u) {
+      throw Error(task->scheduler +
+                  " has chosen the machines, and each of its tasks runs nodes; "
+                  "leave out --hosts and -n 0, or start only one task");
+    }
+    launching.task = task;
+    launching.own_nodes = command.nodes_option.value_or(1);
+    command.overrides.push_back(fmt::format("cluster.nodes={}", *launching.own_nodes * task->size));
+  }
+  if (launching.port != 0 && launching.is_local())
+    throw Error("--port is for a job on several machines; add --listen or --hosts");
+}
+
 int train_command(JobText text, const Command& command, const FileJob* file) {
-  const auto launched = command.launching.has_fleet() ? std::nullopt : external_launcher(text);
-  if (launched) text.set("cluster.nodes=" + std::to_string(launched->size));
+  // As the program of `hemiola run`, this process is one of the nodes.
+  for (const NamedSetting& s : launcher_settings()) {
+    if (s.key.starts_with("cluster.")) text.add({s.key, s.text, false, s.where, ""});
+  }
   const Job job = make_job(text);
   require_separate_evaluation_files(job.data);
   Config config = config_for(job, command.config);
-  const bool is_first = !launched || (launched->rank == 0 && !launched->later);
-  if (!is_first) file = nullptr;
-  if (launched && launched->later)
-    print(config, fmt::format("joining as node {}\n", launched->rank));
+  if (const auto& task = command.launching.task; has_supervisor() || (task && task->rank > 0))
+    file = nullptr;
 
   GuessedJobFile job_file(job, command.config);
-  const auto print_introduction = [&] {
-    if (file) print(config, file->description);
-    print_settings(job, config);
-    if (launched)
-      print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
-  };
-  // With an external store the job may already be running. This process then chooses no folder, and
-  // on_folder is not called.
-  const bool may_join = launched && job.engine.has_external_store();
-  if (is_first && may_join) print_introduction();
   config.frontend->on_folder = [&](const std::string& folder, bool resumes) {
-    if (file) job_file.on_folder(folder, resumes);
-    print_introduction();
+    if (file) {
+      job_file.on_folder(folder, resumes);
+      print(config, file->description);
+    }
+    print_settings(job, config);
   };
   int status = 0;
   try {
-    status = launched ? train_as_node(job, config, *launched)
-                      : train_on_own_nodes(job, config, command.launching);
+    status = train(job, config, command.launching);
   } catch (const std::exception&) {
     job_file.after_run(false);
     throw;
@@ -324,13 +297,11 @@ int resize_command(const Command& command) {
       ask_running_job(out.empty() ? "runs/" + name : out,
                       {joins ? ControlRequest::What::join : ControlRequest::What::leave,
                        command.nodes.count, command.nodes.nodes});
-  if (!answer && joins && job && job->engine.has_external_store())
-    return join_manually(*job, command);
   if (!answer) {
     throw Error(
         fmt::format("no run {} is in progress on this machine, or it cannot be resized because it "
                     "has cluster.on_loss=end or at most one node (--max-nodes); name its folder "
-                    "with --out, or start and stop nodes with the launcher that has started it",
+                    "with --out",
                     out.empty() ? "of the job `" + name + "`" : "in " + out));
   }
   std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(),

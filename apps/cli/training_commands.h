@@ -6,6 +6,9 @@
 
 namespace hemiola {
 
+// Under a scheduler the command becomes that of one task, whose nodes --nodes counts.
+void adapt_to_scheduler(Command& command);
+
 // `file` is null unless the job was inferred from a data file.
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);

@@ -54,18 +54,6 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
               ErrorCode::incompatible);
 }
 
-// Whether data that were loaded without an InheritedState fit the checkpoint all the same.
-bool fits_without_inheritance(const Manifest& checkpoint, bool other_data, const Model& model,
-                              const LoadedTask& loaded) {
-  if (other_data && model.inherits_pairs()) return false;
-  const std::map<std::string, double> facts = loaded.all_facts();
-  return std::ranges::all_of(model.inherited_facts(), [&](const std::string& name) {
-    const auto saved = checkpoint.facts.find(name), current = facts.find(name);
-    return saved == checkpoint.facts.end() || current == facts.end() ||
-           saved->second == current->second;
-  });
-}
-
 // The folder for the model of the run that has written `checkpoint`, or an empty string if that run
 // is unknown. With checkpoint.dir the checkpoint is outside its run's folder, which may then be
 // `own_folder`.
@@ -115,14 +103,6 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
                                   const LoadedTask& loaded, const TrainingPlan& plan) {
   require_same_choices(checkpoint, job, loaded);
   require_same_classes(checkpoint.facts, loaded);
-  if (job.engine.has_external_store() &&
-      !fits_without_inheritance(checkpoint, other_data, *job.model, loaded)) {
-    throw Error(
-        "the resumed model may have learnt from other data, which a job with cluster.etcd or "
-        "cluster.membership_dir cannot take into account; resume without that setting, or start "
-        "without --resume",
-        ErrorCode::incompatible);
-  }
   const bool has_stopped_improving =
       plan.stops_early && early_stopping_of(checkpoint.epochs).should_stop;
   // The model of the best epoch no longer exists, and further epochs would not improve on it.

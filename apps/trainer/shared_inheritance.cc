@@ -124,7 +124,7 @@ InheritedState decode(std::string_view bytes) {
 SharedInheritance::SharedInheritance(const Preparation& node,
                                      std::function<InheritedState()> read_from_disk)
     : files_(node.files),
-      reads_disk_(node.first_node || (node.knows_if_resumed && node.resumed_from.empty())),
+      reads_disk_(node.first_node || node.resumed_from.empty()),
       precedes_job_(node.precedes_job),
       read_from_disk_(std::move(read_from_disk)) {}
 

@@ -84,14 +84,12 @@ TEST(SharedInheritance, Without_a_peer_a_node_does_not_trust_its_disk) {
   }
 }
 
-TEST(SharedInheritance, A_node_without_a_checkpoint_asks_only_if_the_job_may_have_resumed) {
+TEST(SharedInheritance, A_node_without_a_checkpoint_asks_nobody) {
   SharedInheritance first(first_node(), state_on_disk);
   first.get();
   Preparation node = node_beside(&first);
   node.resumed_from = "";
   EXPECT_TRUE(SharedInheritance(node, empty_disk).get().facts.empty());
-  node.knows_if_resumed = false;
-  EXPECT_FALSE(SharedInheritance(node, empty_disk).get().facts.empty());
 }
 
 TEST(SharedInheritance, A_damaged_download_is_refused) {

@@ -153,8 +153,7 @@ struct NodeData {
       return read_inherited_state(*initial_job.model, node.resumed_from, node.folder);
     };
     RemoteCache::OtherFiles other_files;
-    // With a store for the membership, a node must load its data before it reaches any peer.
-    if (node.files && !node.on_one_machine && !job.engine.has_external_store()) {
+    if (node.files && !node.on_one_machine) {
       const auto shared = std::make_shared<SharedInheritance>(node, inherited);
       inherited = [shared] { return shared->get(); };
       other_files[SharedInheritance::kName] = [shared](const std::string&) {

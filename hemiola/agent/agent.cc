@@ -8,16 +8,20 @@
 #include <sstream>
 
 #include "hemiola/agent/gateway.h"
+#include "hemiola/agent/local_ranks.h"
+#include "hemiola/agent/membership_server.h"
+#include "hemiola/agent/node_process.h"
 #include "hemiola/agent/uplink.h"
 #include "hemiola/agent/workspace.h"
-#include "hemiola/control/membership_server.h"
-#include "hemiola/control/node_process.h"
 #include "hemiola/control/output.h"
+#include "hemiola/control/private_folder.h"
+#include "hemiola/control/scheduler.h"
+#include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
-#include "hemiola/launcher/results.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 #include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -27,30 +31,36 @@ constexpr int kAgentIntervalMs = 100;
 // case it is gone only for them.
 constexpr Duration kLeadersHeadStart = seconds(30);
 constexpr Duration kLateCheckpoint = seconds(60), kWarningInterval = seconds(600);
+constexpr Duration kShortOutage = seconds(10);
 constexpr size_t kMaxUnsentPrints = 1000;
 
 class Agent {
  public:
-  Agent(const AgentOptions& options, net::Listener gateway, net::Listener bridges)
+  Agent(const AgentOptions& options, net::Listener gateway, net::Listener bridges, net::Fd parent)
       : options_(options),
+        is_child_(parent),
         uplink_(options.token, options.launcher, std::move(bridges)),
-        gateway_(id_, options.token, std::move(gateway),
-                 dials_launcher() ? net::Address::parse(options.launcher).host : "", folder_.path(),
-                 [this](Message message) { send(std::move(message)); }) {}
+        gateway_(id_, options.token, std::move(gateway), folder_.path(),
+                 [this](Message message) { send(std::move(message)); }) {
+    if (is_child_) uplink_.use_parent(std::move(parent), now_);
+    if (!is_child_) output_.emplace(folder_.path());
+  }
 
   int run() try {
-    for (bool has_more = false; !dismissal_;) {
+    for (bool has_more = true; !dismissal_;) {
       wait(has_more);
       now_ = steady_now();
-      if (signals_.update()) leave();
-      if (signals_.has_second()) return kStoppedEarlyStatus;
+      if (signals_.update() && !is_child_) leave();
+      if (signals_.has_second() && !is_child_) return kStoppedEarlyStatus;
       for (Message& message : uplink_.serve(now_)) std::visit([this](auto& m) { on(m); }, message);
       if (dismissal_) break;
+      if (is_child_ && !uplink_.error().empty()) return kRetryStatus;
       if (!uplink_.is_open() || !is_attached_) do_without_launcher();
       serve_nodes();
       gateway_.serve(now_);
       has_more = is_attached_ && send_bulk();
       if (!is_attached_) continue;
+      if (orders_ && abandoned_.empty()) obey(*std::exchange(orders_, std::nullopt));
       send_status();
       warn_of_late_checkpoint();
     }
@@ -58,10 +68,10 @@ class Agent {
     const int code = dismissal_->exit_code;
     if (workspace_ && is_attached_ && (code == kDoneStatus || code == kStoppedEarlyStatus))
       workspace_->remove();
-    print_notice(dismissal_->reason);
+    if (!shares_log() || !(dismissal_->ends_job || is_child_)) print_notice(dismissal_->reason);
     return code;
   } catch (const std::exception& error) {
-    tell_launcher(exception_text(error));
+    if (!shares_log()) tell_launcher(exception_text(error));
     throw;
   }
 
@@ -76,15 +86,21 @@ class Agent {
     std::string text;
   };
 
-  // If not, the launcher has started it through a bridge.
+  // If not, the launcher has started it.
   bool dials_launcher() const { return !options_.launcher.empty(); }
+  bool shares_log() const { return is_child_ || options_.scheduler_job; }
+  bool is_local_job() const { return welcome_.mark.empty(); }
+
+  void print_to_own_log(const std::string& text) const {
+    if (!shares_log()) print_notice(text);
+  }
 
   void wait(bool has_more) {
     std::vector<pollfd> fds = {{signals_.fd(), POLLIN, 0}, {listener_.fd(), POLLIN, 0}};
     uplink_.watch(fds);
     gateway_.watch(fds);
-    if (!is_attached_ || !uplink_.is_congested()) output_.watch(fds);
-    if (store_) store_->add_descriptors(fds);
+    if (output_ && (!is_attached_ || !uplink_.is_congested())) output_->watch(fds);
+    if (store_) store_->watch(fds);
     for (const Request& request : requests_) fds.push_back({request.asker.get(), POLLIN, 0});
     for_each_process([&](NodeProcess& process) { process.watch(fds); });
     ::poll(fds.data(), fds.size(), has_more ? 0 : kAgentIntervalMs);
@@ -101,18 +117,41 @@ class Agent {
         encode_message(Printed{.errors = fmt::format("hemiola: {}: {}\n", options_.name, text)}));
   }
 
+  void warn(const std::string& text) {
+    print_to_own_log("warning: " + text);
+    tell_launcher("warning: " + text);
+  }
+
   // It is no error, because the difference may be harmless, such as the number of loader threads.
   void warn_of_other_command(const Welcome& welcome) {
     const uint64_t script = hash_of_script(options_.command);
     const bool is_edited =
         script != 0 && welcome.hash_of_script != 0 && script != welcome.hash_of_script;
     if (!is_edited && hash_of_arguments(options_.command) == welcome.hash_of_arguments) return;
-    const std::string text = fmt::format(
-        "warning: this machine has {} than the launcher, and trains with its own; that may change "
+    warn(fmt::format(
+        "this machine has {} than the launcher, and trains with its own; that may change "
         "the result",
-        is_edited ? "another version of the script" : "other arguments");
-    print_notice(text);
-    tell_launcher(text);
+        is_edited ? "another version of the script" : "other arguments"));
+  }
+
+  void warn_of_starting_over() {
+    const std::string copy = welcome_.is_new_run ? earlier_copy_of(welcome_) : "";
+    if (copy.empty()) return;
+    warn(fmt::format(
+        "the job starts from the beginning, but this machine has a checkpoint of an earlier "
+        "run in {}; delete that folder, or to continue from it stop the job and run this "
+        "on this machine:\n  {}",
+        copy, launch_command(copy)));
+  }
+
+  // The command with which this machine continues the run in `folder` as its launcher.
+  std::string launch_command(const std::string& folder) const {
+    std::vector<std::string> words = welcome_.job_words;
+    words.insert(words.end(), {"--listen", std::to_string(welcome_.port ? welcome_.port : 7070),
+                               "-n", "0", "--resume", std::filesystem::proximate(folder)});
+    if (!options_.is_built_in)
+      words.insert(words.end(), options_.command.begin(), options_.command.end());
+    return "HEMIOLA_TOKEN=... hemiola " + shell_words(words);
   }
 
   void warn_of_late_checkpoint() {
@@ -126,11 +165,17 @@ class Agent {
   }
 
   void on(const Welcome& welcome) {
+    if (options_.scheduler_job && welcome.scheduler_job != options_.scheduler_job) {
+      throw Error("another job's launcher listens at " + options_.launcher +
+                  "; choose another port with --listen");
+    }
     if (workspace_ && welcome.run_id != welcome_.run_id) {
       if (std::exchange(other_run_, welcome.run_id) != welcome.run_id) {
-        tell_launcher(
-            "this machine still belongs to an earlier run, which you can continue with --resume " +
-            welcome_.run_folder);
+        warn(fmt::format(
+            "this machine belongs to an earlier run, and joins the new one only if you start "
+            "`hemiola join` again; to continue the earlier one, use --resume {} at its "
+            "launcher, or run this on this machine:\n  {}",
+            welcome_.run_folder, launch_command(workspace_->path())));
       }
       return uplink_.close("it has begun another run");
     }
@@ -142,31 +187,38 @@ class Agent {
     }
     if (welcome.needs_command && welcome.mark != welcome_.mark) warn_of_other_command(welcome);
     welcome_ = welcome;
-    if (!workspace_) workspace_.emplace(welcome, id_);
+    if (!workspace_) {
+      workspace_.emplace(welcome, id_);
+      if (dials_launcher()) warn_of_starting_over();
+    }
     workspace_->on_new_channel();
+    gateway_.set_launcher_host(uplink_.launcher_host());
+    gateway_.set_uses_tcp(welcome.uses_tcp);
     is_attached_ = true;
+    has_offered_to_launch_ = false;
     last_status_.clear();
     last_error_.clear();
     send_status();
-    print_notice("connected to the launcher of " + welcome.run_folder);
+    print_to_own_log("connected to the launcher of " + welcome.run_folder);
   }
 
   void on(const Orders& orders) {
     if (!is_attached_) return;
-    gateway_.set_peers(orders.peers);
-    leads_ = orders.leader == id_;
-    const auto is_unlisted = [&](const auto& entry) {
-      return std::ranges::count(orders.processes, entry.first, &Orders::Process::instance) == 0;
-    };
-    std::erase_if(children_, is_unlisted);
-    if (std::exchange(attempt_, orders.attempt) != orders.attempt || !store_)
-      store_.emplace(store_socket_, orders.membership);
-    if (store_->membership().generation != orders.membership.generation)
-      store_->publish(orders.membership);
-    for (const Orders::Process& process : orders.processes) obey(process);
+    if (orders.attempt == 0) abandon_nodes(true);
+    orders_ = orders;
   }
 
-  void on(const Dismissal& dismissal) { dismissal_ = dismissal; }
+  // A scheduler may end all tasks when one fails, so a task that was refused waits for the job's
+  // end.
+  void on(const Dismissal& dismissal) {
+    if (!options_.scheduler_job || dismissal.ends_job || is_leaving_) {
+      dismissal_ = dismissal;
+    } else {
+      children_.clear();
+      orders_.reset();
+      is_refused_ = true;
+    }
+  }
   void on(const LinkRequest& request) { gateway_.on(request, now_); }
   void on(const Segment& segment) { gateway_.on(segment); }
   void on(const Answer& answer) { workspace_.value().on(answer, now_); }
@@ -176,19 +228,24 @@ class Agent {
   }
   void on(const auto&) { uplink_.close("it sent an invalid message"); }
 
-  void send_status() {
+  std::string address_of_gateway() const {
+    if (is_local_job()) return "";
     net::Address address = options_.address;
     if (address.host.empty()) address.host = uplink_.own_host();
     if (address.port == 0) address.port = gateway_.port();
+    return address.text();
+  }
+
+  void send_status() {
     Status status{.machine = id_,
                   .predecessor = workspace_->predecessor(),
                   .name = options_.name,
-                  .address = address.text(),
+                  .address = address_of_gateway(),
                   .is_announced = options_.is_announced,
                   .slots = options_.slots,
                   .sees_run_folder = workspace_->is_shared(),
                   .is_leaving = is_leaving_,
-                  .is_uploading = workspace_->is_uploading(),
+                  .is_uploading = workspace_->is_uploading() || !abandoned_.empty(),
                   .probes = gateway_.probes()};
     for (const auto& [instance, child] : children_) status.processes.push_back(child.state);
     const Bytes bytes = encode_message(std::move(status));
@@ -203,51 +260,105 @@ class Agent {
     return gateway_.send_segments() || upload;
   }
 
-  void do_without_launcher() {
-    if (std::exchange(is_attached_, false)) detached_at_ = now_;
+  void on_launcher_lost() {
+    detached_at_ = now_;
+    orders_.reset();
     store_.reset();
+    if (welcome_.port == 0 || !dials_launcher()) return;
+    std::set<std::string> successors;
+    for (const std::string& host : gateway_.hosts())
+      successors.insert(net::Address{.host = host, .port = welcome_.port}.text());
+    uplink_.add_successors(successors);
+  }
+
+  void report_outage(const std::string& problem) {
+    if (uplink_.error().empty()) return;
+    if (std::exchange(last_error_, problem) != problem && (workspace_ || !shares_log())) {
+      print_notice(problem + (options_.keeps_dialling
+                                  ? "; trying again"
+                                  : "; trying for " + human_seconds(welcome_.patience.seconds())));
+    }
+    if (!workspace_ || !options_.keeps_dialling || now_ - detached_at_ < kShortOutage ||
+        std::exchange(has_offered_to_launch_, true))
+      return;
+    print_notice(
+        "if the launcher is gone for good, run this in the same folder on one of the machines, and "
+        "leave `hemiola join` running on all of them:\n  " +
+        launch_command(workspace_->path()));
+  }
+
+  void do_without_launcher() {
+    if (std::exchange(is_attached_, false)) on_launcher_lost();
     const std::string problem =
         fmt::format("cannot reach the launcher at {}: {}", options_.launcher, uplink_.error());
-    if (!workspace_ && uplink_.was_refused()) throw Error(problem);
-    if (!uplink_.error().empty() && std::exchange(last_error_, problem) != problem) {
-      print_notice(problem + "; trying for " + human_seconds(welcome_.patience.seconds()));
+    if (!workspace_ && uplink_.was_refused()) {
+      throw Error(problem + (options_.scheduler_job
+                                 ? "; give all tasks the same HEMIOLA_TOKEN and version"
+                                 : ""));
     }
+    report_outage(problem);
     const Duration overdue = now_ - detached_at_ - welcome_.patience;
-    const bool is_idle = std::ranges::none_of(
-        children_, [](const auto& entry) { return entry.second.state.running; });
-    if (is_idle && (is_leaving_ || overdue > Duration{})) {
-      const bool keeps_results =
-          workspace_ && !workspace_->is_shared() && has_checkpoint(workspace_->path());
-      dismissal_ = {
-          signals_.first() != 0 ? kStoppedEarlyStatus : kRetryStatus,
-          problem + (keeps_results ? "; join again from this folder to upload the checkpoint in " +
-                                         workspace_->path()
-                                   : "")};
-    } else if (leads_ && overdue > Duration{} && !std::exchange(stops_job_, true)) {
-      is_leaving_ = true;
-      for_each_process([](NodeProcess& process) { process.interrupt(SIGTERM); });
-    } else if (overdue > kLeadersHeadStart && !is_leaving_) {
-      leave();
-    }
+    if (overdue > (leads_ ? Duration{} : kLeadersHeadStart)) abandon_nodes(leads_);
     if (is_leaving_ && workspace_) workspace_->release_askers();
-    if (overdue > kLeadersHeadStart + ClusterOptions().patience) children_.clear();
+    const bool is_idle =
+        abandoned_.empty() && std::ranges::none_of(children_, [](const auto& entry) {
+          return entry.second.state.running;
+        });
+    if (!is_idle ||
+        !(is_leaving_ || is_refused_ || (overdue > Duration{} && !options_.keeps_dialling)))
+      return;
+    const bool keeps_results =
+        workspace_ && !workspace_->is_shared() && has_checkpoint(workspace_->path());
+    dismissal_ = {
+        is_leaving_ ? kStoppedEarlyStatus : kRetryStatus,
+        problem + (keeps_results ? "; join again from this folder to upload the checkpoint in " +
+                                       workspace_->path()
+                                 : "")};
   }
 
   // ---- The nodes
 
   void for_each_process(const std::function<void(NodeProcess&)>& action) {
-    for (auto& [instance, child] : children_) {
-      if (child.process) action(*child.process);
+    for (auto* children : {&children_, &abandoned_}) {
+      for (auto& [instance, child] : *children) {
+        if (child.process) action(*child.process);
+      }
     }
   }
 
+  static void ask_to_leave(NodeProcess& process) {
+    process.request(NodeProcess::Request::leave_now);
+    if (!process.state().report.joined) process.kill();
+  }
+
   void leave() {
-    print_notice("leaving the job; send a second signal to stop immediately");
+    print_to_own_log("leaving the job; send a second signal to stop immediately");
     is_leaving_ = true;
-    for_each_process([](NodeProcess& process) {
-      process.request(NodeProcess::Request::leave_now);
-      if (!process.state().report.joined) process.kill();
+    for_each_process(ask_to_leave);
+  }
+
+  void abandon_nodes(bool stops_job) {
+    std::erase_if(children_, [](const auto& entry) { return !entry.second.state.running; });
+    if (children_.empty()) return;
+    for (auto& [instance, child] : children_) {
+      if (stops_job) child.process->request(NodeProcess::Request::end_job);
+      ask_to_leave(*child.process);
+    }
+    abandoned_.merge(children_);
+    abandoned_at_ = now_;
+  }
+
+  // Abandoned nodes must not see another attempt's membership, so this waits until they have ended.
+  void obey(const Orders& orders) {
+    gateway_.set_peers(orders.peers);
+    leads_ = orders.leader == id_;
+    std::erase_if(children_, [&](const auto& entry) {
+      return std::ranges::count(orders.processes, entry.first, &Orders::Process::instance) == 0;
     });
+    if (std::exchange(attempt_, orders.attempt) != orders.attempt || !store_)
+      store_.emplace(store_socket_);
+    store_->publish(orders.membership);
+    for (const Orders::Process& process : orders.processes) obey(process);
   }
 
   void obey(const Orders::Process& orders) {
@@ -255,7 +366,7 @@ class Agent {
       if (orders.startup.empty() || is_leaving_) return;
       start(children_[orders.instance], orders);
       if (const auto& state = children_[orders.instance].state; state.running)
-        print_notice(fmt::format("started node {}", state.node));
+        print_to_own_log(fmt::format("started node {}", state.node));
     }
     Child& child = children_.at(orders.instance);
     const Orders::Process before = std::exchange(child.obeyed, orders);
@@ -274,7 +385,7 @@ class Agent {
     NodePlace& place = startup.place;
     place.listen = "unix:" + gateway_.listener_of(place.self.value);
     place.agent = listener_.address();
-    if (!place.store_socket.empty()) place.store_socket = store_socket_;
+    place.store_socket = store_socket_;
     Flags& flags = startup.flags;
     if (flags.resume && !workspace_->is_shared()) {
       resumed_from_ = std::exchange(flags.resume.path, copy_of_resumed());
@@ -287,17 +398,29 @@ class Agent {
         setting.text = std::filesystem::path(workspace_->path()) / setting.text;
     }
     flags.run_folder = workspace_->path();
-    flags.folder_is_explicit = true;
-    if (!flags.events_file.empty()) flags.events_file = output_.events_file();
-    if (dials_launcher()) flags.terminal = flags.colour = false;
     startup.environment[kAgentVariable] = request_socket_;
+    if (!output_) return;
+    if (!flags.events_file.empty()) flags.events_file = output_->events_file();
+    if (dials_launcher()) flags.terminal = flags.colour = false;
     startup.environment["PYTHONUNBUFFERED"] = "1";
+  }
+
+  uint32_t local_rank_of(uint32_t slot) {
+    if (is_local_job() || options_.is_built_in) return slot;
+    if (!local_ranks_)
+      local_ranks_.emplace(folder_of_user() + "/ranks", welcome_.run_id, environment());
+    return local_ranks_->of_slot(slot);
   }
 
   void start(Child& child, const Orders::Process& orders) try {
     StartupMessage startup = decode_startup_message(Bytes::copy_of(orders.startup));
     adapt_to_this_machine(startup);
-    const NodeCommand command{options_.command, output_.output_fd(), output_.errors_fd()};
+    const uint32_t rank = local_rank_of(orders.slot);
+    startup.environment["LOCAL_RANK"] = std::to_string(rank);
+    startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(std::max(options_.slots, rank + 1));
+    const NodeCommand command =
+        output_ ? NodeCommand{options_.command, output_->output_fd(), output_->errors_fd()}
+                : NodeCommand{options_.command};
     child.state = child.process.emplace(startup, command).state();
   } catch (const Error& error) {
     child.state = {.instance = orders.instance, .report = {.outcome = node_outcome(error)}};
@@ -314,9 +437,10 @@ class Agent {
       has_ended = true;
       workspace_->on_process_end(leads_ && child.state.is_graceful());
     }
-    if (has_ended || !is_attached_ || !uplink_.is_congested()) pass_on_output();
+    serve_abandoned_nodes();
+    if (output_ && (has_ended || !is_attached_ || !uplink_.is_congested())) pass_on_output();
     if (store_)
-      store_->serve([this](const Outbox::Proposal& p, int) {
+      store_->serve([this](const Outbox::Proposal& p) {
         send(Proposal{attempt_, p.after, p.membership});
       });
     net::SocketAddress from;
@@ -324,12 +448,26 @@ class Agent {
     requests_.remove_if([this](Request& request) { return read_request(request); });
   }
 
+  void serve_abandoned_nodes() {
+    if (abandoned_.empty()) return;
+    workspace_->release_askers();
+    for (auto& [instance, child] : abandoned_) child.process->update();
+    const bool is_overdue = now_ - abandoned_at_ > ClusterOptions().patience;
+    const auto is_done = [&](const auto& entry) {
+      const ProcessState state = entry.second.process->state();
+      return !state.running || state.suspended || is_overdue;
+    };
+    if (std::erase_if(abandoned_, is_done) > 0) workspace_->on_process_end(false);
+  }
+
   void pass_on_output() {
-    Printed printed = output_.take(
+    Printed printed = output_->take(
         {{copy_of_resumed(), resumed_from_}, {workspace_->path(), welcome_.run_folder}});
-    // The nodes may quote their peers.
-    own_output_.write(safe_for_terminal(printed.output));
-    own_errors_.write(safe_for_terminal(printed.errors));
+    if (!shares_log() || !is_attached_) {
+      // The nodes may quote their peers.
+      own_output_.write(safe_for_terminal(printed.output));
+      own_errors_.write(safe_for_terminal(printed.errors));
+    }
     if (printed.fields() != Printed().fields()) unsent_.push_back(std::move(printed));
     // Without a launcher this drops the oldest.
     for (; unsent_.size() > (is_attached_ ? 0 : kMaxUnsentPrints); unsent_.pop_front())
@@ -356,6 +494,9 @@ class Agent {
   }
 
   const AgentOptions& options_;
+  const bool is_child_;
+  // It is destroyed last, because the launcher takes a closed channel for the agent's end.
+  Uplink uplink_;
   const MachineId id_ = random_id();
   const PrivateFolder folder_;
   const std::string store_socket_ = folder_.path() + "/store";
@@ -363,14 +504,14 @@ class Agent {
   InterceptedSignals signals_;
   Instant now_ = steady_now();
 
-  Uplink uplink_;
   bool is_attached_ = false;  // the open channel has begun with a Welcome to this run
   Instant detached_at_ = now_;
-  Welcome welcome_{.patience = ClusterOptions().patience};
+  Welcome welcome_{.patience = options_.patience};
+  std::optional<Orders> orders_;  // until they are obeyed
   std::string last_status_, last_error_, other_run_;
   uint64_t attempt_ = 0;
   Instant next_warning_;
-  bool leads_ = false, is_leaving_ = false, stops_job_ = false;
+  bool leads_ = false, is_leaving_ = false, is_refused_ = false, has_offered_to_launch_ = false;
   std::optional<Dismissal> dismissal_;
 
   Gateway gateway_;
@@ -378,13 +519,15 @@ class Agent {
   std::string resumed_from_;            // the launcher's path of copy_of_resumed()
   IncomingFiles incoming_{
       [this](const Offer& offer) { return workspace_.value().place_for(offer); }};
-  std::optional<net::MembershipServer> store_;
+  std::optional<MembershipServer> store_;
   net::Listener listener_ = net::Listener::open("unix:" + request_socket_);
   std::list<Request> requests_;
-  NodeOutput output_{folder_.path()};
+  std::optional<NodeOutput> output_;
+  std::optional<LocalRanks> local_ranks_;
   WriteQueue own_output_{STDOUT_FILENO}, own_errors_{STDERR_FILENO};
   std::deque<Printed> unsent_;
-  std::map<uint64_t, Child> children_;  // by instance
+  std::map<uint64_t, Child> children_, abandoned_;  // by instance
+  Instant abandoned_at_;
 };
 
 }  // namespace
@@ -392,7 +535,22 @@ class Agent {
 int run_agent(const AgentOptions& options, net::Listener gateway, net::Listener bridges) {
   ::signal(SIGHUP, SIG_IGN);  // it outlives the ssh session in which it was typed
   raise_limit_of_open_files();
-  return Agent(options, std::move(gateway), std::move(bridges)).run();
+  return Agent(options, std::move(gateway), std::move(bridges), {}).run();
+}
+
+int run_dialling_agent(AgentOptions options, const net::Address& launcher, uint16_t port) {
+  options.launcher = launcher.text();
+  const bool is_ipv6 = (launcher.host + options.address.host).find(':') != std::string::npos;
+  const net::Address own{.host = !options.is_announced && names_loopback(launcher.host)
+                                     ? "127.0.0.1"
+                                 : is_ipv6 ? "::"
+                                           : "0.0.0.0",
+                         .port = port != 0 ? port : options.address.port};
+  return run_agent(options, net::Listener::open(own.text()), net::Listener::none());
+}
+
+int run_child_agent(const AgentOptions& options, net::Listener gateway, net::Fd parent) {
+  return Agent(options, std::move(gateway), net::Listener::none(), std::move(parent)).run();
 }
 
 }  // namespace hemiola::fleet

@@ -1,34 +1,47 @@
 // The *agent* of a machine: it runs the processes that the launcher orders, and is their membership
 // store, their gateway and their uploader. It is single-threaded.
 //
-// Without the launcher the nodes continue as far as they can. After cluster.patience_s they are
-// told to save and stop. A signal makes the machine leave the job, and a second one kills its
-// nodes.
+// Without the launcher the nodes continue as far as they can. After cluster.patience_s the agent
+// *abandons* them: they are told to save and stop, and no launcher hears of them again. It does
+// the same for a launcher that knows nothing of them. A signal makes the machine leave the job, and
+// a second one kills its nodes.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "hemiola/cluster/options.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::fleet {
 
-// Names the socket at which a node may ask to "deliver", "follow" or "withdraw" a path
-// (workspace.h), or for a link. A request ends when the node stops sending.
-inline constexpr const char* kAgentVariable = "HEMIOLA_AGENT";
-
 struct AgentOptions {
   std::string token, name;
-  std::string launcher;  // its address; empty if it comes through bridges
+  std::string launcher;  // its address; empty if it comes through bridges, or is the parent
   std::vector<std::string> command;
   bool is_built_in = false;
   uint32_t slots = 1;
   // Of the gateway, as peers reach it. Without a host, it is the one that reaches the launcher.
   net::Address address;
   bool is_announced = false;
+  // If not, it exits when it has had no launcher for `patience`, or later for the job's.
+  bool keeps_dialling = false;
+  Duration patience = ClusterOptions().patience;
+  // Set in a scheduler's task, which shares the launcher's log and exit code.
+  std::optional<std::string> scheduler_job;
 };
 
-// Returns the exit code. Throws Error. REQUIRES: this process has no other thread.
+inline bool names_loopback(const std::string& host) {
+  return host == "localhost" || host.starts_with("127.");
+}
+
+// These return the exit code, and throw Error. REQUIRES: this process has no other thread.
 int run_agent(const AgentOptions& options, net::Listener gateway, net::Listener bridges);
+// Opens the gateway, at `port` unless that is 0, and dials `launcher`.
+int run_dialling_agent(AgentOptions options, const net::Address& launcher, uint16_t port);
+// In a child of the launcher. It leaves signals to its parent and ends with it, and its nodes
+// write directly to the launcher's output.
+int run_child_agent(const AgentOptions& options, net::Listener gateway, net::Fd parent);
 
 }  // namespace hemiola::fleet

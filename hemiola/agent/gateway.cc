@@ -16,14 +16,9 @@ std::string gateway_name(MachineId machine) { return fmt::format("machine {}", m
 
 }  // namespace
 
-std::string address_of_nodes(const std::string& name, MachineId machine) {
-  return fmt::format("{}/{:x}", name, machine);
-}
-
 Gateway::Gateway(MachineId self, const std::string& token, net::Listener listener,
-                 std::string launcher_host, std::string folder, Send send)
+                 std::string folder, Send send)
     : self_(self),
-      launcher_host_(std::move(launcher_host)),
       folder_(std::move(folder)),
       send_(std::move(send)),
       connector_(token, gateway_name(self), std::move(listener)) {}
@@ -38,6 +33,15 @@ std::vector<Status::Probe> Gateway::probes() const {
     if (peer.reached_at) probes.push_back({id, !peer.reached_at->empty()});
   }
   return probes;
+}
+
+std::set<std::string> Gateway::hosts() const {
+  std::set<std::string> hosts;
+  for (const auto& [id, peer] : peers_) {
+    for (const std::string& text : peer.announced.addresses)
+      hosts.insert(net::Address::parse(text).host);
+  }
+  return hosts;
 }
 
 void Gateway::set_peers(const std::vector<Orders::Peer>& peers) {
@@ -66,8 +70,12 @@ void Gateway::dial(MachineId peer, const std::string& address, Why why, uint32_t
 void Gateway::open_link(net::Fd asker, uint32_t node, const std::string& address, Instant now) {
   const MachineId peer = std::strtoull(address.c_str() + (address.rfind('/') + 1), nullptr, 16);
   if (peer == self_) {
-    auto [one, other] = net::socket_pair();
-    if (pass_to_node(node, {std::move(one)})) net::pass_socket(asker.get(), {std::move(other)});
+    auto [one, other] = uses_tcp_ ? net::loopback_pair() : net::socket_pair();
+    if (pass_to_node(node, {std::move(one)})) {
+      net::pass_socket(asker.get(), {std::move(other)});
+    } else if (errno == ECONNREFUSED || errno == ENOENT) {
+      net::pass_socket(asker.get(), {});
+    }
   } else if (peers_.contains(peer)) {
     const uint64_t ticket = random_id();
     wanted_[ticket] = {std::move(asker), peer, now};

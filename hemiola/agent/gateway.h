@@ -11,6 +11,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 
 #include "hemiola/control/messages.h"
 #include "hemiola/control/relay_stream.h"
@@ -18,22 +19,24 @@
 
 namespace hemiola::fleet {
 
-// The address of a machine's nodes in the membership.
-std::string address_of_nodes(const std::string& name, MachineId machine);
-
 class Gateway {
  public:
   using Send = std::function<void(Message)>;
 
-  // `launcher_host` stands in for the host of a peer that listens on all interfaces of the
-  // launcher's machine. The nodes' sockets are in `folder`.
-  Gateway(MachineId self, const std::string& token, net::Listener listener,
-          std::string launcher_host, std::string folder, Send send);
+  // The nodes' sockets are in `folder`.
+  Gateway(MachineId self, const std::string& token, net::Listener listener, std::string folder,
+          Send send);
 
   uint16_t port() const { return connector_.port(); }
   std::string listener_of(uint32_t node) const;
   std::vector<Status::Probe> probes() const;
+  // Those at which the machines of the job may be, including this one.
+  std::set<std::string> hosts() const;
 
+  // Whether links within the machine use TCP.
+  void set_uses_tcp(bool uses_tcp) { uses_tcp_ = uses_tcp; }
+  // It stands in for the host of a peer that listens on all interfaces of the launcher's machine.
+  void set_launcher_host(std::string host) { launcher_host_ = std::move(host); }
   void set_peers(const std::vector<Orders::Peer>& peers);
   // Passes the link over `asker`, or closes that.
   void open_link(net::Fd asker, uint32_t node, const std::string& address, Instant now);
@@ -77,9 +80,11 @@ class Gateway {
   static void copy(RelayedLink& link);
 
   const MachineId self_;
-  const std::string launcher_host_, folder_;
+  const std::string folder_;
   const Send send_;
   net::Connector connector_;
+  std::string launcher_host_;
+  bool uses_tcp_ = false;
   std::map<MachineId, Peer> peers_;
   // By ticket.
   std::map<uint64_t, WantedLink> wanted_;

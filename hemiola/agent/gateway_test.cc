@@ -14,11 +14,7 @@ class Gateways : public testing::Test {
   static constexpr uint32_t kNode = 7;  // on the second machine
 
   Gateway gateway(MachineId id) {
-    return {id,
-            "token",
-            net::Listener::open("tcp:127.0.0.1:0"),
-            "",
-            folder_.path(""),
+    return {id, "token", net::Listener::open("tcp:127.0.0.1:0"), folder_.path(""),
             [this, id](Message message) { sent_.emplace_back(id, std::move(message)); }};
   }
 

@@ -1,4 +1,4 @@
-// `hemiola join`: starts an agent in this process, or is the bridge to one (hosts.h).
+// `hemiola join`: starts an agent in this process, or is the bridge to one (launcher/hosts.h).
 #include <fcntl.h>
 #include <poll.h>
 #include <unistd.h>
@@ -7,10 +7,10 @@
 
 #include "hemiola/agent/agent.h"
 #include "hemiola/control/output.h"
+#include "hemiola/control/scheduler.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
-#include "hemiola/launcher/hosts.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/launch.h"
 
@@ -116,18 +116,10 @@ int join_launcher(const JoinOptions& options, const LaunchOptions& launching) {
   if (agent.token.empty())
     throw Error(
         "joining needs the job's token; set HEMIOLA_TOKEN, or name its file with --token-file");
-  const net::Address launcher = typed_address(options.address, "the launcher's address");
-  agent.launcher = launcher.text();
   if (agent.is_announced) agent.address = announced_address(options.announce);
-
-  const bool is_loopback =
-      !agent.is_announced && (launcher.host == "localhost" || launcher.host.starts_with("127."));
-  const bool is_ipv6 = (launcher.host + agent.address.host).find(':') != std::string::npos;
-  const net::Address own{.host = is_loopback ? "127.0.0.1"
-                                 : is_ipv6   ? "::"
-                                             : "0.0.0.0",
-                         .port = launching.port != 0 ? launching.port : agent.address.port};
-  return fleet::run_agent(agent, net::Listener::open(own.text()), net::Listener::none());
+  agent.keeps_dialling = !holds_allocation(environment());
+  return fleet::run_dialling_agent(agent, typed_address(options.address, "the launcher's address"),
+                                   launching.port);
 }
 
 }  // namespace hemiola

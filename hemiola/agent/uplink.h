@@ -1,6 +1,8 @@
 // An agent's channel to the launcher, which it opens again whenever it breaks.
 #pragma once
 
+#include <set>
+
 #include "hemiola/control/messages.h"
 #include "hemiola/net/channel.h"
 
@@ -8,11 +10,15 @@ namespace hemiola::fleet {
 
 class Uplink {
  public:
-  // It dials `address` or, if that is empty, waits for bridges (hosts.h) at `bridges`.
+  // It dials `address` or, if that is empty, waits for bridges (launcher/hosts.h) at `bridges`.
   Uplink(const std::string& token, std::string address, net::Listener bridges)
       : address_(std::move(address)),
         bridges_(std::move(bridges)),
         connector_(token, "", net::Listener::none()) {}
+  // For the launcher's child, which has no other channel.
+  void use_parent(net::Fd parent, Instant now);
+  // While `address` does not answer it also dials these, because one may become the launcher.
+  void add_successors(std::set<std::string> addresses) { successors_.merge(addresses); }
 
   void watch(std::vector<pollfd>& fds) const;
   // Each channel begins with a Welcome.
@@ -31,15 +37,20 @@ class Uplink {
   bool was_refused() const { return was_refused_; }
   // The address from which it has reached the launcher; empty over a bridge.
   const std::string& own_host() const { return own_host_; }
+  const std::string& launcher_host() const { return launcher_host_; }  // likewise
 
  private:
+  void dial(Instant now);
+
   const std::string address_;
+  std::set<std::string> successors_;
+  Instant next_search_;
   net::Listener bridges_;
   net::Connector connector_;
   std::optional<net::Channel> channel_;
   std::optional<Instant> next_dial_ = Instant{};  // unset while it dials
-  std::string error_, own_host_;
-  bool was_refused_ = false;
+  std::string error_, own_host_, launcher_host_;
+  bool was_refused_ = false, is_child_ = false;
 };
 
 }  // namespace hemiola::fleet

@@ -8,8 +8,9 @@
 #include <filesystem>
 
 #include "hemiola/control/launcher_files.h"
-#include "hemiola/launcher/results.h"
+#include "hemiola/control/run_identity.h"
 #include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -50,13 +51,32 @@ fs::path name_at_launcher(const fs::path& path, const fs::path& run_folder) {
 
 }  // namespace
 
+std::string earlier_copy_of(const Welcome& welcome) {
+  for (const std::string& name : names_in(kJoinedRuns)) {
+    const std::string copy = fs::path(kJoinedRuns) / name;
+    try {
+      if (!name.starts_with(welcome.run_id) && has_checkpoint(copy) &&
+          read_manifest(newest_checkpoint_in(copy + "/checkpoints")).job == welcome.job_name)
+        return copy;
+    } catch (const Error&) {
+      continue;
+    }
+  }
+  return "";
+}
+
 Workspace::Workspace(const Welcome& welcome, MachineId self) {
+  if (welcome.mark.empty()) {
+    path_ = welcome.run_folder;
+    began_at_ = ::time(nullptr);
+    return;
+  }
   for (const std::string& folder :
        {(fs::path(welcome.working_directory) / welcome.run_folder).string(), welcome.run_folder}) {
     if (sees_launcher_files(folder, welcome.mark)) path_ = folder;
   }
   const std::string parent =
-      path_.empty() ? fs::absolute("runs/.joined").string() : fleet_folder_in(path_);
+      path_.empty() ? fs::absolute(kJoinedRuns).string() : fleet_folder_in(path_);
   make_folders(parent, disk());
   // Several agents may share the parent.
   std::string folder;
@@ -69,6 +89,7 @@ Workspace::Workspace(const Welcome& welcome, MachineId self) {
   if (::pread(lock_.get(), &predecessor_, sizeof self, 0) != sizeof self) predecessor_ = 0;
   if (::pwrite(lock_.get(), &self, sizeof self, 0) < 0)
     throw Error("cannot write " + lock_path_ + ": " + error_text(errno));
+  began_at_ = change_time(lock_path_);
   if (!path_.empty()) return;
   path_ = own_folder_.emplace(RunFolder::join(folder, welcome.run_id)).path();
   IncomingFiles::clean(path_);
@@ -84,16 +105,15 @@ void Workspace::queue_results() {
 
 // Of a folder it leaves out what was there before, links, and hidden files such as drafts.
 void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker) {
-  if (is_shared() && !relative_to(path_, path).empty()) return;
+  if (path_.empty() || (is_shared() && !relative_to(path_, path).empty())) return;
   const fs::path name = name_at_launcher(path, path_);
   std::error_code error;
   if (!fs::is_directory(path, error)) return queue_file(path, name, asker);
-  const auto locked_at = change_time(lock_path_);
   for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {
       at.disable_recursion_pending();
-    } else if (is_regular_file(at->path().string()) && change_time(at->path()) >= locked_at) {
+    } else if (is_regular_file(at->path().string()) && change_time(at->path()) >= began_at_) {
       queue_file(at->path(), inner, asker);
     }
   }
@@ -149,7 +169,7 @@ void Workspace::release_askers() {
 
 void Workspace::on_process_end(bool as_leader) {
   queue_results();
-  if (!as_leader) return;
+  if (!as_leader || path_.empty()) return;
   followed_.insert(fs::weakly_canonical(path_));
   for (const std::string& path : followed_) {
     if (is_there(path)) queue_files(path, nullptr);

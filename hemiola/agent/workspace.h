@@ -11,6 +11,9 @@
 
 namespace hemiola::fleet {
 
+// A folder in runs/.joined with a checkpoint of another run of this job; empty if there is none.
+std::string earlier_copy_of(const Welcome& welcome);
+
 class Workspace {
  public:
   // Throws Error.
@@ -69,6 +72,7 @@ class Workspace {
 
   std::string path_, lock_path_;
   net::Fd lock_;
+  time_t began_at_ = 0;  // by the clock of the file system
   MachineId predecessor_ = 0;
   std::optional<RunFolder> own_folder_;
 

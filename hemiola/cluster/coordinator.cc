@@ -274,10 +274,6 @@ void Coordinator::shut_down_gracefully(const std::string& reason, Outbox& out) {
   work_.stop(out);
 }
 
-void Coordinator::give_up(const std::string& reason, Instant now, Outbox& out, ErrorCode code) {
-  end(Result::retryable, reason, now, out, code);
-}
-
 void Coordinator::end(Result result, const std::string& reason, Instant now, Outbox& out,
                       ErrorCode code) {
   phase_ = Phase::ending;

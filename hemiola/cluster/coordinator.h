@@ -56,9 +56,6 @@ class Coordinator {
   // Proposes a membership with the same members. Does nothing while the job is ending, the
   // membership is held, or another change is under way, so the caller must repeat it.
   void rebalance(Instant now, Outbox& out);
-  // Ends the job because machines or links have failed.
-  void give_up(const std::string& reason, Instant now, Outbox& out,
-               ErrorCode code = ErrorCode::job_failed);
   // This node's workers have started, possibly at the command of an earlier leader.
   void work_has_begun() { membership_.begun = true; }
 

@@ -79,8 +79,10 @@ TEST_F(CoordinatorTest, A_spare_node_does_not_take_the_place_of_one_that_has_yet
   options_.survives_failures = true;
   options_.max_nodes = 3;
   join(0, 1);
-  EXPECT_EQ(join(2, 3), Lines{});
-  EXPECT_FALSE(join(1, 2).empty());
+  join(2, 3);
+  EXPECT_TRUE(out_.proposals.empty());
+  join(1, 2);
+  EXPECT_EQ(out_.proposals.size(), 1u);
 }
 
 TEST_F(CoordinatorTest, Work_starts_only_when_all_nodes_are_ready) {
@@ -159,7 +161,6 @@ class ElasticJobTest : public CoordinatorTest {
   ElasticJobTest() {
     options_.nodes = 3;
     options_.survives_failures = true;
-    options_.membership_storage = MembershipStorage::store;
     for (uint32_t n = 0; n < 3; ++n) ask_to_join(n, 10 + n);
   }
   void start() {

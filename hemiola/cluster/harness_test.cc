@@ -186,6 +186,7 @@ void Harness::start(uint32_t node) {
                          std::make_unique<ClusterStateMachine>(options_[node]));
   ++incarnations_[node];
   run(node, TimerFired{StateMachineId::cluster, 0});
+  if (options_[node].survives_failures) run(node, MembershipStored{stored_});
 }
 
 void Harness::start_all() {
@@ -221,6 +222,12 @@ void Harness::carry_out(uint32_t node, Outbox& out) {
   for (Call* call : out.completions) completed_call(*call);
   for (const Notice& notice : out.notices) on_notice(node, notice);
   for (const auto& d : out.dials) dial(node, d.peer.value);
+  for (const auto& proposal : out.proposals) {
+    if (proposal.after == stored_.generation) stored_ = proposal.membership;
+    for (uint32_t to = 0; to < nodes_.size(); ++to) {
+      if (nodes_[to].core) queues_[{to, to}].push_back(MembershipStored{stored_});
+    }
+  }
   if (n.over) close(node, "closed the connection");
 }
 

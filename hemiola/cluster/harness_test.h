@@ -139,6 +139,7 @@ class Harness {
   bool awake(uint32_t node) const { return nodes_[node].core && !nodes_[node].frozen; }
 
   std::vector<ClusterOptions> options_;
+  Membership stored_;
   std::vector<Node> nodes_;
   std::vector<uint64_t> incarnations_;  // by node: the current Timer::incarnation
   std::map<Queue, std::deque<Event>> queues_;

@@ -45,7 +45,7 @@ void validate(const ClusterOptions& o) {
   if (o.workers == 0) refuse("cluster.workers is 0: a node has at least one worker");
   if (o.nodes > 1 && o.address.empty()) refuse("this node has no address for its peers");
   if (o.self.value > 0 && o.rendezvous.empty()) {
-    refuse("the address of node 0 is missing: give --rendezvous tcp:HOST:PORT");
+    refuse("the address of node 0 is missing");
   }
   if (o.instance == 0) refuse("instance 0 is reserved to mean all nodes: use a nonzero number");
   if (o.heartbeat <= Duration{}) refuse("the time between heartbeats must be more than 0");

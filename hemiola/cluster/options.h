@@ -13,10 +13,6 @@ namespace hemiola {
 // What to do about a connected but silent peer: wait and log it, end the job, or drop the peer.
 enum class OnSilence : uint8_t { wait, end, remove };
 
-// With `leader`, the leader's failure ends the job. `store` is a membership store outside of the
-// nodes: etcd, a shared folder, or the supervisor.
-enum class MembershipStorage : uint8_t { leader, store };
-
 // Negative controls.
 enum class ClusterSabotage : uint8_t {
   none,
@@ -80,7 +76,8 @@ struct ClusterOptions {
   // large model. It extends the limits above.
   Duration busy_allowance{};
 
-  // The job survives the failure of nodes, and new nodes may join.
+  // The job survives the failure of nodes, and new nodes may join. That takes a membership store.
+  // Otherwise node 0 sends the only membership to the others.
   bool survives_failures = false;
   uint32_t min_nodes = 1;  // the fewest nodes with which the job continues
   // The job continues even if a failure has reset some parameters to their initial values.
@@ -90,7 +87,6 @@ struct ClusterOptions {
   bool needs_every_update = false;
   // Nodes join a running job only through the call AdmitNodes.
   bool admits_on_request = false;
-  MembershipStorage membership_storage = MembershipStorage::leader;
   // How long a blocked job waits for the membership store, for a quorum, or for space on a disk.
   Duration patience = seconds(600);
   TimeLimit time_limit;  // the job saves its progress and ends this long after it began or resumed

@@ -105,7 +105,7 @@ void ClusterStateMachine::begin(Instant now, Outbox& out) {
   joining_.waiting_since = now;
   out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
   // With a membership store, the node first waits to hear from it whether the job has begun.
-  if (options_.membership_storage == MembershipStorage::leader) {
+  if (!options_.survives_failures) {
     join_through(joining_.leader, options_.rendezvous, now, out);
   }
 }
@@ -457,7 +457,7 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
     case Kind::membership: {
       auto membership = decode_membership(message.body);
       if (!membership || membership->nodes() > max_nodes(options_)) return false;
-      if (options_.membership_storage == MembershipStorage::leader) {
+      if (!options_.survives_failures) {
         on_membership(std::move(*membership), now, out);
       }
       return true;

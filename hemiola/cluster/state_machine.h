@@ -193,7 +193,6 @@ class ClusterStateMachine : public StateMachine {
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Instant now, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
-  bool is_own_run(const std::string& run) const;
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(Instant now, Outbox& out);
   void restore_membership(Generation stored, Outbox& out);

@@ -49,7 +49,7 @@ void ClusterStateMachine::report_load_failure(Instant now, Outbox& out) {
 
 // True if the job can continue or at least save without this node, even if it is the leader.
 bool ClusterStateMachine::others_can_continue() const {
-  return options_.survives_failures && options_.membership_storage == MembershipStorage::store &&
+  return options_.survives_failures &&
          membership_.nodes() > (calls_.knows_of_work() ? 1 : std::max(options_.min_nodes, 1u));
 }
 
@@ -132,8 +132,7 @@ void ClusterStateMachine::end_after_leaving(Outbox& out) {
 // leader yet. And a member that takes over from a failed leader may find that too few nodes are
 // left, and then ends the job before any membership has made it the leader.
 bool ClusterStateMachine::may_end(NodeId sender) const {
-  return phase_ == Phase::joining ||
-         (options_.membership_storage == MembershipStorage::store && membership_.has(sender));
+  return phase_ == Phase::joining || (options_.survives_failures && membership_.has(sender));
 }
 
 void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {

@@ -65,16 +65,10 @@ void ClusterStateMachine::review_links(Instant now, Outbox& out) {
   // nodes know which of the others they can reach.
   if (!links.unopened().empty() && links.has_failed(leader(), now)) open_all_links(now, out);
   const LinkMonitor::Review review = link_monitor_.review(now);
-  const bool can_lead =
-      leader() == options_.self || options_.membership_storage == MembershipStorage::store;
-  if (!review.any_failed || !can_lead || link_monitor_.most_senior_reachable() != options_.self) {
+  if (!review.any_failed || link_monitor_.most_senior_reachable() != options_.self) {
     if (link_monitor_.holds_roll_call()) end_roll_call(now, out);
     if (!review.changed.empty()) announce_links(review.changed, now, out);
-    if (can_lead || state_in(review.own, leader()).inbound != Reception::failed) return;
-    const std::string why = link_monitor_.links().loss_of(leader())->why +
-                            "; it stored the membership (set cluster.membership_dir or "
-                            "cluster.etcd to survive this)";
-    return report_failure({Failed::What::lost, leader().value, why}, now, out);
+    return;
   }
   // A leaving node that has discarded its log must not take over, because it would remove the only
   // nodes that may still have the model.
@@ -110,13 +104,7 @@ void ClusterStateMachine::end_roll_call(Instant now, Outbox& out) {
 void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const LinkReport& own,
                                            Instant now, Outbox& out) {
   if (!survivors.has_quorum()) {
-    if (!coordinates()) return;
-    coordinator_->hold_membership();
-    // Without a membership store, the nodes that lost contact with this leader have exited, so
-    // there is nothing to wait for.
-    if (options_.membership_storage == MembershipStorage::leader) {
-      coordinator_->give_up(kCutOff + link_monitor_.why_no_quorum(), now, out, ErrorCode::cut_off);
-    }
+    if (coordinates()) coordinator_->hold_membership();
     return;
   }
   // If this node is among those to be removed, it proposes its own removal. It must not simply

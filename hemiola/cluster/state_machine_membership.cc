@@ -240,25 +240,10 @@ void ClusterStateMachine::rebalance_if_due(Instant now, Outbox& out) {
   coordinator_->rebalance(now, out);
 }
 
-// A node that is still joining belongs to the run whose membership it has last seen in the store.
-bool ClusterStateMachine::is_own_run(const std::string& run) const {
-  return phase_ == Phase::joining ? run == store_.seen_run() : run == membership_.run;
-}
-
 void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {
   store_.on_answer(out);
-  if (membership.over() && is_own_run(membership.run)) {
-    const std::string what = membership.finished ? "the job ended" : "the job was stopped early";
-    return end_with({.ok = true,
-                     .reason = what + " while " + name_of(options_.self) + " was absent",
-                     .early = !membership.finished,
-                     .left = true},
-                    out);
-  }
   if (phase_ != Phase::joining) {
-    // A later run has ended, or the store was restored from a backup that predates this run.
-    if (membership.over()) return store_.set_belongs_to_other_run(true);
-    // The membership of another run with the same name must not be overwritten.
+    // If the job has begun again in a store that lost the membership, that must not be overwritten.
     const bool is_ours =
         membership.participants() == 0 || membership_.shares_process_with(membership);
     const bool is_older = membership.generation < membership_.generation;
@@ -266,11 +251,11 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
     if (is_ours && is_older) restore_membership(membership.generation, out);
     return on_membership(membership, now, out);
   }
-  if (membership.generation == Generation{0} || membership.over()) {
+  if (membership.generation == Generation{0}) {
     if (!store_.has_seen_membership()) return form_first_membership(now, out);
     return store_.on_membership_absent(now);  // running nodes may be about to store it again
   }
-  store_.on_membership_present(membership.run);
+  store_.on_membership_present();
   if (membership.rank_of(options_.self) && membership.has(options_.self, options_.instance)) {
     return on_membership(membership, now, out);  // this node has been admitted
   }

@@ -35,7 +35,6 @@ class ClusterMembership : public testing::Test {
     options.instance = 10 + self;
     options.survives_failures = true;
     options.on_silence = OnSilence::remove;
-    options.membership_storage = storage_;
     options.run = "runs/x/8";
     options.loads_data_first = loads_data_first_;
     machine_ = std::make_unique<ClusterStateMachine>(options);
@@ -108,7 +107,6 @@ class ClusterMembership : public testing::Test {
 
   std::unique_ptr<ClusterStateMachine> machine_;
   bool loads_data_first_ = false;
-  MembershipStorage storage_ = MembershipStorage::store;
   Generation generation_;           // of the peers
   std::vector<uint32_t> suspects_;  // the nodes that the peers report as failed
   Instant now_;
@@ -283,17 +281,6 @@ TEST_F(ClusterMembership, A_node_that_is_preempted_does_not_wait_long_for_a_quor
 }
 
 TEST_F(ClusterMembership,
-       A_leader_that_stores_the_membership_itself_ends_the_job_without_a_quorum) {
-  storage_ = MembershipStorage::leader;
-  start_node(0);
-  link({1, 2});
-  wait(seconds(3), {});
-  const auto end = std::ranges::find(out_.sends, Kind::end, &Outbox::Send::kind);
-  ASSERT_NE(end, out_.sends.end());
-  EXPECT_TRUE(End::decode(end->body)->reason.starts_with(kCutOff));
-}
-
-TEST_F(ClusterMembership,
        A_member_that_is_replaced_within_one_change_is_dialled_at_its_new_address) {
   start_node(2);
   link({0, 1});
@@ -438,52 +425,6 @@ TEST_F(ClusterMembership, A_node_of_an_earlier_run_is_fenced_when_the_job_has_re
   EXPECT_FALSE(fenced());
   on(MembershipStored{three_members(Generation{1}, 50)});
   EXPECT_TRUE(fenced());
-}
-
-TEST_F(ClusterMembership, A_node_that_missed_the_end_of_the_job_ends_without_writing_to_the_store) {
-  for (const uint32_t self : {0u, 2u, 3u}) {  // the last one waits to join
-    for (const bool finished : {true, false}) {
-      out_ = {};
-      start_node(self, Generation{4});
-      on(MembershipStored{{.generation = Generation{5}, .run = "runs/x/7", .finished = finished}});
-      ASSERT_NE(find_job_over(out_), nullptr) << self;
-      EXPECT_TRUE(find_job_over(out_)->left);
-      EXPECT_EQ(exit_status(*find_job_over(out_)), finished ? kDoneStatus : kStoppedEarlyStatus);
-      EXPECT_TRUE(out_.proposals.empty());
-    }
-  }
-}
-
-// The record may be of a later run, or of an earlier one if the store was restored from a backup.
-TEST_F(ClusterMembership, The_end_of_another_run_is_not_taken_for_that_of_this_one) {
-  const Membership end_of_other_run{
-      .generation = Generation{5}, .run = "runs/x/6", .finished = true};
-  start_node(3, Generation{4});  // it waits to join
-  on(MembershipStored{end_of_other_run});
-  EXPECT_EQ(find_job_over(out_), nullptr);
-
-  start_node(0, Generation{4});
-  link({1, 2});
-  on(MembershipStored{end_of_other_run});
-  wait(seconds(5), {1, 2});
-  EXPECT_EQ(find_job_over(out_), nullptr);
-  on(PeerLost{NodeId{2}, "gone"});
-  wait(seconds(1), {1});
-  EXPECT_TRUE(fenced());
-}
-
-TEST_F(ClusterMembership, A_new_job_can_begin_when_the_store_records_the_end_of_an_earlier_one) {
-  ClusterOptions options;
-  options.nodes = 2;
-  options.address = options.rendezvous = "tcp:a:1";
-  options.survives_failures = true;
-  options.membership_storage = MembershipStorage::store;
-  machine_ = std::make_unique<ClusterStateMachine>(options);
-  on(TimerFired{StateMachineId::cluster, 0});
-  on(MembershipStored{Membership{Generation{5}, {}}});
-  ASSERT_FALSE(out_.sends.empty());
-  EXPECT_EQ(out_.sends[0].kind, Kind::join);
-  EXPECT_EQ(find_job_over(out_), nullptr);
 }
 
 TEST_F(ClusterMembership, If_another_run_owns_the_store_the_job_continues_until_a_member_is_lost) {

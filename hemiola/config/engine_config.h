@@ -12,7 +12,6 @@
 #include "hemiola/cluster/options.h"
 #include "hemiola/config/sync.h"
 #include "hemiola/engine_settings.h"
-#include "hemiola/net/membership/etcd_access.h"
 #include "hemiola/net/tls.h"
 #include "hemiola/storage/checkpoint_options.h"
 
@@ -20,13 +19,7 @@ namespace hemiola {
 
 struct ConnectionOptions {
   bool tcp = false;  // use TCP even between nodes on one machine, instead of Unix sockets
-  // tcp:HOST:PORT, at which node 0 listens under an external launcher.
-  std::string rendezvous;
   std::string secret_file;
-  // Where the membership is stored. Without etcd or a shared folder, the supervisor stores it if
-  // the job survives failures. In all other cases node 0 does.
-  net::EtcdAccess etcd;
-  std::string membership_dir;
   net::Encryption encryption = net::Encryption::automatic;
 };
 
@@ -58,10 +51,6 @@ struct EngineConfig {
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }
   bool survives() const { return cluster.survives_failures && max_nodes() > 1; }
-  bool has_external_store() const {
-    return survives() &&
-           !(connections.etcd.endpoints.empty() && connections.membership_dir.empty());
-  }
 };
 
 }  // namespace hemiola

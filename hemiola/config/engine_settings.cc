@@ -13,49 +13,15 @@
 namespace hemiola {
 namespace {
 
-void declare_etcd(Settings& s, net::EtcdAccess& o) {
-  s.add("cluster.etcd", o.endpoints,
-        "etcd endpoints that store the membership, http://HOST:2379 or https://HOST:2379, "
-        "separated by commas; by default the launcher stores it")
-      .only("cluster.on_loss=continue");
-  s.add("cluster.etcd_ca", o.ca, "certificate authority of etcd (PEM); by default the system's")
-      .path();
-  s.add("cluster.etcd_cert", o.cert, "client certificate for etcd (PEM); needs etcd_key").path();
-  s.add("cluster.etcd_key", o.key, "the client certificate's private key (PEM)").path();
-}
-
 void declare_connections(Settings& s, ConnectionOptions& o) {
   s.add("cluster.transport", o.tcp, {{"unix", false}, {"tcp", true}},
         "kind of sockets between nodes on the same machine");
-  s.add("cluster.rendezvous", o.rendezvous,
-        "address of node 0, tcp:HOST:PORT, if an external launcher does not provide it");
-  s.add("cluster.secret_file", o.secret_file,
-        "file with the job's token; external launchers need it on several machines")
+  s.add("cluster.secret_file", o.secret_file, "file with the job's token, as with --token-file")
       .path();
   using enum net::Encryption;
   s.add("cluster.encrypt", o.encryption,
         {{"auto", automatic}, {"always", always}, {"never", never}},
         "TLS between nodes; auto: on links that leave the machine");
-  s.add("cluster.membership_dir", o.membership_dir,
-        "folder that all nodes share, which stores the membership so that a job under an external "
-        "launcher survives the loss of node 0")
-      .path()
-      .only("cluster.on_loss=continue");
-  declare_etcd(s, o.etcd);
-}
-
-void refuse_tls_without_etcd(const net::EtcdAccess& etcd) {
-  if (!etcd.endpoints.empty() || (etcd.ca + etcd.cert + etcd.key).empty()) return;
-  throw Error(
-      "`cluster.etcd_ca`, `cluster.etcd_cert` and `cluster.etcd_key` have no effect without "
-      "`cluster.etcd`; set it to https://HOST:2379, or leave them out");
-}
-
-void refuse_two_stores(const ConnectionOptions& connections) {
-  if (connections.etcd.endpoints.empty() || connections.membership_dir.empty()) return;
-  throw Error(
-      "`cluster.etcd` and `cluster.membership_dir` both name a store for the membership; set only "
-      "one of them");
 }
 
 // sync.copies does not count for a workload with partitions, whose default, rotate, has it too.
@@ -160,8 +126,6 @@ void EngineSettings::complete(const Workload& workload) {
                      .may_lose_nodes = survives(),
                      .asks_for_tables = asks_for_tables(named(), workload),
                      .is_given = [this](std::string_view key) { return has_named(key); }});
-  refuse_tls_without_etcd(config_->connections.etcd);
-  refuse_two_stores(config_->connections);
 }
 
 void EngineSettings::record_values(Settings& all) {
@@ -177,7 +141,6 @@ uint32_t EngineSettings::nodes() const { return config_->cluster.nodes; }
 uint32_t EngineSettings::workers() const { return config_->cluster.workers; }
 uint32_t EngineSettings::max_nodes() const { return config_->max_nodes(); }
 bool EngineSettings::survives() const { return config_->survives(); }
-bool EngineSettings::has_external_store() const { return config_->has_external_store(); }
 
 std::string EngineSettings::scheme() const { return config_->sync.scheme->name(); }
 bool EngineSettings::shares_memory() const { return config_->sync.scheme->shared; }

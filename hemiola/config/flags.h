@@ -25,15 +25,9 @@ struct ResumeFlags {
 };
 
 struct Flags {
-  // The supervisor, or node 0 if there is none, chooses the fields up to `resume` for all nodes.
+  // The launcher chooses the fields up to `resume` for all nodes.
   std::string run_folder;  // empty: the run has none
-  // The user has specified `run_folder`, so this node keeps it even if another one was chosen.
-  bool folder_is_explicit = false;
-  // A random id, also stored in the folder. It is empty without a folder, or until it is known.
-  std::string run_id;
-  // Why the run cannot begin, or empty. Nodes fail with it unless they join a running job.
-  std::string refusal;
-  ErrorCode refusal_code = ErrorCode::invalid_input;
+  std::string run_id;      // random, and also stored in the folder; empty without one
   ResumeFlags resume;
   // The launcher has the checkpoints below this number, which this machine may not see.
   uint32_t next_checkpoint = 1;

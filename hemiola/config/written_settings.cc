@@ -16,6 +16,9 @@ constexpr std::string_view kGapAdvice =
     "leave it out, or choose sync.scheme = \"ssp(S)\" to bound how far workers drift apart";
 constexpr std::string_view kCertificateAdvice =
     "leave it out, because the job's token authenticates and encrypts the links";
+constexpr std::string_view kStoreAdvice =
+    "leave it out, because the launcher stores the membership, and let the scheduler start "
+    "`hemiola run PROGRAM` or `hemiola train JOB` once on each machine";
 
 constexpr struct {
   std::string_view key;    // also stands for its entries, such as sync.placements.items
@@ -39,6 +42,13 @@ constexpr struct {
     {"cluster.cert", "", kCertificateAdvice},
     {"cluster.key", "", kCertificateAdvice},
     {"cluster.ca", "", kCertificateAdvice},
+    {"cluster.etcd", "", kStoreAdvice},
+    {"cluster.etcd_ca", "", kStoreAdvice},
+    {"cluster.etcd_cert", "", kStoreAdvice},
+    {"cluster.etcd_key", "", kStoreAdvice},
+    {"cluster.membership_dir", "", kStoreAdvice},
+    {"cluster.rendezvous", "",
+     "give `hemiola run` or `hemiola train` the first machine's address with --listen HOST:PORT"},
 };
 
 // Relative paths in a job file begin at the folder of that file.

@@ -46,15 +46,16 @@ LauncherFiles::LauncherFiles(const std::string& run_folder)
 }
 
 std::string LauncherFiles::choose_token(const std::string& given) const {
-  const auto hex = [](const auto& bytes) { return fmt::format("{:02x}", fmt::join(bytes, "")); };
   const std::string path = token_file(), hash_file = folder_ + "/token-hash";
   ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
   const std::string stored = is_there(path) ? read_secret_file(path) : "";
   std::string token = given.empty() ? stored : given;
-  if (token.empty()) token = hex(net::bytes_of_text(random_secret()));
+  if (token.empty()) token = random_token();
 
-  const std::string hash =
-      hex(net::hmac_sha256(net::bytes_of_text(token), net::bytes_of_text("hemiola run")));
+  const std::string hash = fmt::format(
+      "{:02x}",
+      fmt::join(net::hmac_sha256(net::bytes_of_text(token), net::bytes_of_text("hemiola run")),
+                ""));
   if (hash != read_regular_file(hash_file)) {
     if (!load().processes.empty()) {
       throw Error(

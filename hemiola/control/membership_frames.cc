@@ -9,7 +9,7 @@
 
 #include "hemiola/core/wire.h"
 
-namespace hemiola::net {
+namespace hemiola {
 namespace {
 
 constexpr size_t kMaxMembershipBytes = size_t{16} << 20;
@@ -65,4 +65,4 @@ bool MembershipFrameReader::take_all(const std::function<void(MembershipFrame)>&
   }
 }
 
-}  // namespace hemiola::net
+}  // namespace hemiola

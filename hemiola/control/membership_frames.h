@@ -1,4 +1,4 @@
-// The messages between a node and the supervisor's membership store. A frame is a generation and a
+// The messages between a node and the membership store at its agent. A frame is a generation and a
 // membership, preceded by their length in bytes. In a node's proposal the generation is the one to
 // replace, and in the store's report it is the membership's own.
 #pragma once
@@ -8,7 +8,7 @@
 
 #include "hemiola/core/state_machine.h"
 
-namespace hemiola::net {
+namespace hemiola {
 
 using MembershipFrame = Outbox::Proposal;
 
@@ -26,4 +26,4 @@ class MembershipFrameReader {
   std::string bytes_;
 };
 
-}  // namespace hemiola::net
+}  // namespace hemiola

@@ -1,39 +1,46 @@
-// The membership store decides between competing proposals by compare-and-swap on the generation. A
-// node that cannot reach it cannot form a membership, but training needs it only when nodes join,
-// leave or fail. This file has the interface, and the supervisor's service on a Unix socket.
+// A node's connection to the membership store, which decides between competing proposals by
+// compare-and-swap on the generation. The store is the launcher, and the node's agent speaks for
+// it. Training needs it only when nodes join, leave or fail.
 #pragma once
 
+#include <atomic>
 #include <functional>
-#include <memory>
+#include <mutex>
 #include <string>
+#include <thread>
+#include <vector>
 
 #include "hemiola/core/state_machine.h"
+#include "hemiola/net/socket.h"
 
-namespace hemiola::net {
+namespace hemiola {
 
-// A node's connection to the store. It reports MembershipStored on connecting, on every change, and
-// after every proposal. It reports StoreLost when the store does not answer, and keeps retrying. An
-// external store also does so if the value is forged, or this process's membership is deleted.
+// It reports MembershipStored on connecting and on every change. It reports StoreLost when the
+// store does not answer, and keeps retrying.
 class MembershipStore {
  public:
-  virtual ~MembershipStore() = default;
+  explicit MembershipStore(const std::string& socket);
+  ~MembershipStore();
 
   // Call it once. `notify` is called in a separate thread.
-  virtual void start(std::function<void(Event)> notify) = 0;
+  void start(std::function<void(Event)> notify);
   // Thread-safe, and does not block. The proposal is lost if the store cannot be reached.
-  virtual void propose(Outbox::Proposal proposal) = 0;
-  // Every node calls this when the job has ended without an error; `finished` is false if it was
-  // stopped early. In an external store the leader records that, and the call waits up to 2 s.
-  virtual void job_over(bool /*finished*/) {}
+  void propose(Outbox::Proposal proposal);
+
+ private:
+  void run();
+  void exchange_frames(int socket);
+  void kick() const;
+  void clear_wake_ups() const;
+  std::vector<Outbox::Proposal> take_proposals();
+
+  const net::SocketAddress address_;
+  const net::Fd wake_;
+  std::function<void(Event)> notify_;
+  std::thread thread_;
+  std::atomic<bool> ended_{false};
+  std::mutex mutex_;
+  std::vector<Outbox::Proposal> proposals_;
 };
 
-std::unique_ptr<MembershipStore> membership_service_at(const std::string& path);
-
-// Runs the service, which keeps the membership in membership_file(path) so that it can be
-// restarted. Throws Error if it cannot listen.
-[[noreturn]] void serve_membership_store(const std::string& path);
-std::string membership_file(const std::string& path);
-// Reads that file, or else asks the service. Returns nullopt if there is no membership yet.
-std::optional<Membership> membership_stored_at(const std::string& path);
-
-}  // namespace hemiola::net
+}  // namespace hemiola

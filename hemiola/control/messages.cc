@@ -1,5 +1,7 @@
 #include "hemiola/control/messages.h"
 
+#include <fmt/core.h>
+
 #include "hemiola/core/wire.h"
 
 namespace hemiola::fleet {
@@ -85,6 +87,10 @@ std::optional<Message> empty_message(size_t index, std::index_sequence<Index...>
 }
 
 }  // namespace
+
+std::string address_of_nodes(const std::string& name, MachineId machine) {
+  return fmt::format("{}/{:x}", name, machine);
+}
 
 Bytes encode_message(Message message) {
   Encoder encoder;

@@ -20,16 +20,26 @@ using MachineId = uint64_t;  // random, and new for each agent
 
 inline constexpr const char* kLauncherName = "launcher";  // see net::Connector
 
+// The bridge's first bytes (launcher/hosts.h), which a login script's may precede.
+inline constexpr std::string_view kBridgeGreeting = "\x01hemiola bridge\n";
+
 // The launcher's first message on a channel.
 struct Welcome {
   std::string run_id, run_folder, working_directory;
-  std::string mark;  // see sees_launcher_files()
+  std::string mark;  // see sees_launcher_files(); empty in a local job
   Duration patience;
   bool needs_command = false;  // the job is no built-in model
   uint64_t hash_of_arguments = 0, hash_of_script = 0;
+  std::string job_name, scheduler_job;
+  bool is_new_run = false;  // it has neither a checkpoint nor an earlier launcher
+  bool uses_tcp = false;    // cluster.transport
+  // For a machine that is to become the launcher. The port is 0 if none can.
+  uint16_t port = 0;
+  std::vector<std::string> job_words;
   auto fields() {
     return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command,
-                    hash_of_arguments, hash_of_script);
+                    hash_of_arguments, hash_of_script, job_name, scheduler_job, is_new_run,
+                    uses_tcp, port, job_words);
   }
 };
 
@@ -69,9 +79,10 @@ struct Orders {
     char request = 0;     // the latest NodeProcess::Request
     int signal = 0;       // for NodeProcess::interrupt()
     bool kill = false;
-    auto fields() { return std::tie(instance, startup, request, signal, kill); }
+    uint32_t slot = 0;  // Slot::local_rank
+    auto fields() { return std::tie(instance, startup, request, signal, kill, slot); }
   };
-  uint64_t attempt = 0;
+  uint64_t attempt = 0;  // 0 if the launcher has neither begun nor inherited one
   Membership membership;
   MachineId leader = 0;
   std::vector<Peer> peers;  // including the receiver
@@ -79,11 +90,15 @@ struct Orders {
   auto fields() { return std::tie(attempt, membership, leader, peers, processes); }
 };
 
+// The address of a machine's nodes in the membership.
+std::string address_of_nodes(const std::string& name, MachineId machine);
+
 // The agent is to exit.
 struct Dismissal {
   int exit_code = 0;
   std::string reason;
-  auto fields() { return std::tie(exit_code, reason); }
+  bool ends_job = false;
+  auto fields() { return std::tie(exit_code, reason, ends_job); }
 };
 
 struct Proposal {
@@ -117,7 +132,7 @@ struct Segment {
   auto fields() { return std::tie(peer, ticket, offset, acked, bytes, ends, resets); }
 };
 
-// Files for one folder (transfer.h). A new offer cancels the previous one, and a repeated one
+// Files for one folder (uploads.h). A new offer cancels the previous one, and a repeated one
 // continues it.
 struct Offer {
   uint64_t id = 0;

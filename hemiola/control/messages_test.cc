@@ -45,7 +45,9 @@ TEST(FleetMessages, A_status_carries_what_the_policy_needs_to_judge_an_end) {
   EXPECT_EQ(state.ending(), Ending::unavailable);
   EXPECT_TRUE(state.report.advanced && state.reported(ErrorCode::state_lost));
   EXPECT_EQ(state.exit_code, 9);
-  EXPECT_EQ(encode_last_work(state.report.last_work), encode_last_work(report.last_work));
+  EXPECT_EQ(state.report.last_work.items.at(0).detail, report.last_work.items.at(0).detail);
+  EXPECT_EQ(state.report.last_work.loop_end, report.last_work.loop_end);
+  EXPECT_EQ(state.report.last_work.in_collective, report.last_work.in_collective);
   EXPECT_FALSE(decode_as<Orders>(text));
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "hemiola/core/wire.h"
 #include "hemiola/net/leave_requests.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 
@@ -11,24 +10,9 @@ namespace hemiola {
 namespace {
 
 constexpr char kOutcomeMessage = 'r';
-constexpr char kLastWorkMessage = 'w';
 constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
-constexpr size_t kSizedHeaderBytes = 1 + sizeof(uint32_t);
 // Less than a socket's buffer, so that reporting never blocks.
 constexpr size_t kMaxReasonBytes = 1 << 15;
-
-std::string sized_message(char kind, std::string_view content) {
-  const auto size = static_cast<uint32_t>(content.size());
-  std::string message = {kind};
-  return message.append(reinterpret_cast<const char*>(&size), sizeof size).append(content);
-}
-
-LastWork decode_last_work(const Bytes& bytes) {
-  Reader r(bytes);
-  LastWork work{.loop_end = r.get<uint64_t>(), .in_collective = r.get<uint8_t>() != 0};
-  while (r.ok() && !r.finished()) work.items.push_back({r.get_text(), r.get_text()});
-  return r.ok() ? work : LastWork{};
-}
 
 }  // namespace
 
@@ -52,15 +36,6 @@ std::string encode_outcome(const NodeOutcome& outcome) {
   return message.append(outcome.reason, 0, size);
 }
 
-std::string encode_last_work(const LastWork& work) {
-  Writer w;
-  w.put(work.loop_end).put(static_cast<uint8_t>(work.in_collective));
-  for (const WorkItem& item : work.items) w.put_text(item.name).put_text(item.detail);
-  const Bytes bytes = std::move(w).take();
-  return sized_message(kLastWorkMessage,
-                       {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
-}
-
 void NodeReports::append(std::string_view bytes) {
   unparsed_ += bytes;
   size_t parsed = 0;
@@ -74,26 +49,21 @@ void NodeReports::append(std::string_view bytes) {
 
 size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
-  if (kind != kOutcomeMessage && kind != kLastWorkMessage) {
+  if (kind != kOutcomeMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
     if (kind == kAdvancedMessage) report_.advanced = true;
     if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
     return 1;
   }
-  // Both headers end with the size of the rest.
-  const size_t header = kind == kOutcomeMessage ? kOutcomeHeaderBytes : kSizedHeaderBytes;
+  constexpr size_t header = kOutcomeHeaderBytes;
   uint32_t size = 0;
   if (bytes.size() < header) return 0;
   std::memcpy(&size, &bytes[header - sizeof size], sizeof size);
   if (bytes.size() - header < size) return 0;
   const std::string content(bytes.substr(header, size));
-  if (kind == kOutcomeMessage) {
-    const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);
-    if (!report_.outcome) report_.outcome = {static_cast<uint8_t>(bytes[1]), code, content};
-    report_.finishing = true;
-  } else {
-    report_.last_work = decode_last_work(Bytes::copy_of(content));
-  }
+  const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);
+  if (!report_.outcome) report_.outcome = {static_cast<uint8_t>(bytes[1]), code, content};
+  report_.finishing = true;
   return header + size;
 }
 

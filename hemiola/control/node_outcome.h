@@ -5,7 +5,6 @@
 //   'a'                          it has advanced the job for the first time
 //   'f'                          the job has ended on this node, which is writing its results
 //   'r' status code size reason  its NodeOutcome; `status` and `code` take one byte each
-//   'w' size work                its LastWork, which its parent adds after its end
 //
 // `size` is the length of the rest, in four bytes.
 #pragma once
@@ -54,14 +53,13 @@ struct NodeReport {
   bool joined = false, advanced = false;
   bool finishing = false;                   // an outcome implies it
   std::optional<NodeOutcome> outcome = {};  // only the first counts
-  LastWork last_work = {};
+  LastWork last_work = {};                  // its agent adds this after its end
 };
 
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
 std::string encode_outcome(const NodeOutcome& outcome);
-std::string encode_last_work(const LastWork& work);
 
 // Reads a node's messages, which may arrive in arbitrary fragments.
 class NodeReports {

@@ -21,16 +21,9 @@ TEST(NodeReports, Messages_may_arrive_byte_by_byte_and_only_the_first_outcome_co
   EXPECT_EQ(reports.so_far().outcome->reason, "r, j and f");
 }
 
-TEST(NodeReports, The_last_work_may_follow_the_outcome) {
-  NodeReports reports;
-  reports.append(encode_outcome({}) + encode_last_work({{{"one", ""}, {"two", "detail"}}, 3}));
-  EXPECT_EQ(reports.so_far().last_work.items.at(1).detail, "detail");
-  EXPECT_EQ(reports.so_far().last_work.loop_end, 3u);
-}
-
 TEST(NodeOutcome, An_error_says_whether_another_attempt_may_succeed) {
   EXPECT_EQ(node_outcome(Error("wrong")).status, kFailedStatus);
-  EXPECT_EQ(node_outcome(Error("no etcd", ErrorCode::unavailable)).status, kRetryStatus);
+  EXPECT_EQ(node_outcome(Error("no store", ErrorCode::unavailable)).status, kRetryStatus);
   EXPECT_EQ(node_outcome(Error("silent", ErrorCode::removed)).status, kFencedStatus);
 }
 

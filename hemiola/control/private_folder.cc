@@ -1,3 +1,5 @@
+#include "hemiola/control/private_folder.h"
+
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/file.h>
@@ -13,7 +15,6 @@
 #include "hemiola/net/socket.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 #include "hemiola/unstable/io/file_store.h"
-#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 namespace {

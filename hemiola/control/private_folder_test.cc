@@ -1,3 +1,5 @@
+#include "hemiola/control/private_folder.h"
+
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -6,7 +8,6 @@
 #include <filesystem>
 
 #include "hemiola/unstable/io/temp_folder.h"
-#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 namespace {

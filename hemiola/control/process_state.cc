@@ -34,8 +34,8 @@ Ending ProcessState::ending() const {
       return Ending::failed_after_job;
     case kStoppedEarlyStatus:
       return Ending::stopped;
-    case kLeftStatus:  // Ray kills a node that has left a draining machine, to have it replaced
-      return signal == SIGKILL && !killed_by_supervisor ? Ending::lost : Ending::left;
+    case kLeftStatus:
+      return Ending::left;
     case kFencedStatus:
       return Ending::lost;
     case kNodeOnlyFailureStatus:

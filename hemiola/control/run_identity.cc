@@ -7,8 +7,7 @@ namespace hemiola {
 
 std::string encode_run_identity(const Flags& flags) {
   Writer out;
-  out.put_text(flags.run_folder).put_text(flags.run_id).put_text(flags.refusal);
-  out.put(flags.refusal_code);
+  out.put_text(flags.run_folder).put_text(flags.run_id);
   const ResumeFlags& r = flags.resume;
   out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
   out.put(r.manifest_hash);
@@ -21,8 +20,6 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
   Reader in(bytes);
   flags.run_folder = in.get_text();
   flags.run_id = in.get_text();
-  flags.refusal = in.get_text();
-  flags.refusal_code = in.get<ErrorCode>();
   ResumeFlags& r = flags.resume;
   r.path = in.get_text();
   r.epoch = in.get<uint32_t>();

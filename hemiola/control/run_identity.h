@@ -1,6 +1,5 @@
-// A run's identity: its folder, its id and the checkpoint that it resumes from. The supervisor
-// chooses it for all nodes. Under an external launcher node 0 does, and the others receive it with
-// the membership, so they need not share a file system.
+// A run's identity: its folder, its id and the checkpoint that it resumes from. The launcher
+// chooses it for all nodes.
 #pragma once
 
 #include <string>
@@ -10,7 +9,10 @@
 
 namespace hemiola {
 
-// The result is binary, and includes the refusal if the run cannot begin.
+// Where an agent keeps its copies of runs whose folder it does not see.
+inline constexpr const char* kJoinedRuns = "runs/.joined";
+
+// The result is binary.
 std::string encode_run_identity(const Flags& flags);
 // Returns false if `text` is malformed.
 bool decode_run_identity(const std::string& text, Flags& flags);

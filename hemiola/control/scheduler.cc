@@ -1,25 +1,25 @@
 #include "hemiola/control/scheduler.h"
 
 #include <fmt/core.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <sstream>
-#include <vector>
 
-#include "hemiola/core/random.h"
 #include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {
 
-// Below the ports that operating systems assign by themselves.
-constexpr uint64_t kFirstPort = 20000;
-constexpr uint64_t kPorts = 10000;
+// For a scheduler that gives neither a port nor a job id from which to derive one.
+constexpr uint16_t kDefaultPort = 29400;
 
 class VariableReader {
  public:
-  VariableReader(const Environment& environment, std::string launcher)
-      : environment_(environment), launcher_(std::move(launcher)) {}
+  VariableReader(const Environment& environment, std::string scheduler)
+      : environment_(environment), scheduler_(std::move(scheduler)) {}
 
   bool has(const char* name) const { return environment_.contains(name); }
 
@@ -43,246 +43,164 @@ class VariableReader {
     return has(name) ? number(name) : fallback;
   }
 
+  uint16_t port(const char* name) const {
+    if (number(name) == 0 || number(name) >= 65535) fail(std::string(name) + " is not a port");
+    return static_cast<uint16_t>(number(name));
+  }
+
   [[noreturn]] void fail(const std::string& what) const {
-    throw Error("started by " + launcher_ + ", but " + what);
+    throw Error("started by " + scheduler_ + ", but " + what);
   }
 
  private:
   const Environment& environment_;
-  std::string launcher_;
+  std::string scheduler_;
 };
 
-std::string tcp(const std::string& host, uint64_t port) {
-  return fmt::format("tcp:{}:{}", host, port);
-}
+// It is below the ports that operating systems assign by themselves.
+uint16_t port_of(uint64_t job) { return static_cast<uint16_t>(20000 + job % 10000); }
 
-// Derives a port from a job id, so that concurrent jobs on one host rarely collide.
-uint64_t port_of(uint64_t job) { return kFirstPort + job % kPorts; }
-
-std::string slurm_rendezvous(const VariableReader& in) {
+void locate_slurm(const VariableReader& in, SchedulerTask& task) {
   const char* list = in.has("SLURM_STEP_NODELIST") ? "SLURM_STEP_NODELIST" : "SLURM_JOB_NODELIST";
-  const uint64_t job = in.number("SLURM_JOB_ID");
-  return tcp(first_host(in.text(list)), port_of(job + in.number_or("SLURM_STEP_ID", 0)));
+  const uint32_t job = in.number("SLURM_JOB_ID"), step = in.number_or("SLURM_STEP_ID", 0);
+  const bool is_one_machine = in.number_or("SLURM_STEP_NUM_NODES", 0) == 1;
+  task.host = is_one_machine ? "127.0.0.1" : first_host(in.text(list));
+  task.port = port_of(uint64_t{job} + step);
+  task.job = fmt::format("{}.{}", job, step);
 }
 
-// The environment variables in which one launcher gives the rank, the size and the address.
-struct Launcher {
-  const char* name;
-  bool (*present)(const Environment&);
-  const char* rank;
-  const char* size;                      // nullptr: the user must give the size
-  std::vector<const char*> local_ranks;  // the first one that is set counts
-  std::string (*rendezvous)(const VariableReader&, const LaunchPlace&, const LaunchHints&);
-};
-
-bool started_by_slurm(const Environment& e) { return e.contains("SLURM_PROCID"); }
-bool started_by_open_mpi(const Environment& e) {
-  return e.contains("OMPI_COMM_WORLD_RANK") || e.contains("OMPI_COMM_WORLD_SIZE");
-}
-bool started_by_pmi(const Environment& e) {
-  return e.contains("PMI_RANK") || e.contains("PMI_SIZE");
-}
-bool started_by_kubernetes(const Environment& e) { return e.contains("JOB_COMPLETION_INDEX"); }
-bool has_several_nodes(const Environment& e, const char* size, bool otherwise) {
-  return e.contains(size) ? e.at(size) != "1" : otherwise;
-}
-// RANK alone does not identify torchrun, because the name is too common.
-bool started_by_torchrun(const Environment& e) {
-  return e.count("RANK") + e.count("WORLD_SIZE") + e.count("MASTER_ADDR") >= 2 ||
-         has_several_nodes(e, "WORLD_SIZE", false);
-}
-bool started_by_kubeflow(const Environment& e) {
-  return e.contains("PET_NNODES") || e.contains("PET_NODE_RANK");
-}
-// SkyPilot sets its variables for every command. On a single machine they are ignored, so that
-// --nodes still works there.
-bool started_by_skypilot(const Environment& e) {
-  return has_several_nodes(e, "SKYPILOT_NUM_NODES",
-                           e.contains("SKYPILOT_NODE_RANK") || e.contains("SKYPILOT_NODE_IPS"));
+// MPI does not say where rank 0 is.
+void locate_mpi(const VariableReader& in, SchedulerTask& task) {
+  if (in.has("SLURM_JOB_NODELIST")) locate_slurm(in, task);
+  if (!in.has("PMIX_NAMESPACE")) return;
+  task.job = in.text("PMIX_NAMESPACE");
+  task.port = port_of(hash_bytes(task.job));
 }
 
-// MPI launchers do not say where rank 0 is, unless Slurm does or all are on one host.
-std::string mpi_rendezvous(const VariableReader& in, uint32_t on_this_host, uint32_t size,
-                           uint64_t port) {
-  if (in.has("SLURM_JOB_NODELIST")) return slurm_rendezvous(in);
-  if (on_this_host == size) return tcp("127.0.0.1", port);
-  in.fail("the address of rank 0 is unknown: add --rendezvous tcp:HOST:PORT");
+// torchrun's own store often listens on MASTER_PORT.
+void locate_torchrun(const VariableReader& in, SchedulerTask& task) {
+  task.host = in.text("MASTER_ADDR");
+  task.port = in.port("MASTER_PORT") + 1;
 }
 
-std::string open_mpi_rendezvous(const VariableReader& in, const LaunchPlace& place,
-                                const LaunchHints& hints) {
-  uint64_t port = hints.port;
-  if (in.has("PMIX_NAMESPACE")) {
-    port = 0;
-    for (char c : in.text("PMIX_NAMESPACE")) port = mix(port, static_cast<uint8_t>(c));
-    port = port_of(port);
-  }
-  return mpi_rendezvous(in, in.number_or("OMPI_COMM_WORLD_LOCAL_SIZE", 0), place.size, port);
-}
-
-std::string pmi_rendezvous(const VariableReader& in, const LaunchPlace& place,
-                           const LaunchHints& hints) {
-  return mpi_rendezvous(in, in.number_or("MPI_LOCALNRANKS", 0), place.size, hints.port);
-}
-
-std::string torchrun_rendezvous(const VariableReader& in, const LaunchPlace&, const LaunchHints&) {
-  const uint32_t port = in.number("MASTER_PORT");
-  if (port == 0 || port > 65535) in.fail("MASTER_PORT is not a port");
-  // torchrun's own store often listens on that port: take the next one.
-  return tcp(in.text("MASTER_ADDR"), port == 65535 ? port - 1 : port + 1);
-}
-
-std::string kubeflow_rendezvous(const VariableReader& in, const LaunchPlace&,
-                                const LaunchHints& hints) {
-  const uint32_t port = in.number_or("PET_MASTER_PORT", hints.port);
-  if (port == 0 || port > 65535) in.fail("PET_MASTER_PORT is not a port");
-  return tcp(in.text("PET_MASTER_ADDR"), port);
+void locate_kubeflow(const VariableReader& in, SchedulerTask& task) {
+  task.host = in.text("PET_MASTER_ADDR");
+  if (in.has("PET_MASTER_PORT")) task.port = in.port("PET_MASTER_PORT");
 }
 
 // SkyPilot lists one address per line, ordered by rank.
-std::string skypilot_rendezvous(const VariableReader& in, const LaunchPlace&,
-                                const LaunchHints& hints) {
-  std::string first;
-  std::istringstream(in.text("SKYPILOT_NODE_IPS")) >> first;
-  if (first.empty()) in.fail("SKYPILOT_NODE_IPS is empty");
-  return tcp(first, hints.port);
+void locate_skypilot(const VariableReader& in, SchedulerTask& task) {
+  std::istringstream(in.text("SKYPILOT_NODE_IPS")) >> task.host;
 }
 
-std::string kubernetes_rendezvous(const VariableReader& in, const LaunchPlace&,
-                                  const LaunchHints&) {
-  in.fail(
-      "the address of the pod with index 0 is unknown: add --rendezvous tcp:JOB-0.SERVICE:PORT");
-}
+struct Scheduler {
+  const char* name;
+  // The variables. `local_size` is the number of tasks on this machine.
+  const char *rank, *size, *local_size;
+  void (*locate)(const VariableReader&, SchedulerTask&);
+  bool may_be_outer = false;  // it often starts one of the others
 
-std::string slurm_only_rendezvous(const VariableReader& in, const LaunchPlace&,
-                                  const LaunchHints&) {
-  return slurm_rendezvous(in);
-}
+  bool is_present(const Environment& e) const {
+    if (locate == locate_slurm) return e.contains(rank);  // salloc sets the size for its shell
+    if (locate != locate_torchrun) return e.contains(rank) || e.contains(size);
+    // RANK alone is too common a name.
+    return e.contains(size) ? e.at(size) != "1" || e.contains(rank)
+                            : e.contains(rank) && e.contains("MASTER_ADDR");
+  }
+};
 
-// The innermost launcher comes first: Slurm or Kubernetes often start mpirun and torchrun.
-const std::vector<Launcher>& launchers() {
-  static const std::vector<Launcher> all = {
-      {"Open MPI",
-       started_by_open_mpi,
-       "OMPI_COMM_WORLD_RANK",
-       "OMPI_COMM_WORLD_SIZE",
-       {"OMPI_COMM_WORLD_LOCAL_RANK"},
-       open_mpi_rendezvous},
-      {"PMI",
-       started_by_pmi,
-       "PMI_RANK",
-       "PMI_SIZE",
-       {"MPI_LOCALRANKID", "PMI_LOCAL_RANK", "SLURM_LOCALID"},
-       pmi_rendezvous},
-      {"torchrun", started_by_torchrun, "RANK", "WORLD_SIZE", {"LOCAL_RANK"}, torchrun_rendezvous},
-      {"Kubeflow", started_by_kubeflow, "PET_NODE_RANK", "PET_NNODES", {}, kubeflow_rendezvous},
-      {"SkyPilot",
-       started_by_skypilot,
-       "SKYPILOT_NODE_RANK",
-       "SKYPILOT_NUM_NODES",
-       {},
-       skypilot_rendezvous},
-      {"Slurm",
-       started_by_slurm,
-       "SLURM_PROCID",
-       "SLURM_NTASKS",
-       {"SLURM_LOCALID"},
-       slurm_only_rendezvous},
-      {"Kubernetes",
-       started_by_kubernetes,
-       "JOB_COMPLETION_INDEX",
-       nullptr,
-       {},
-       kubernetes_rendezvous},
-  };
-  return all;
-}
+// The innermost comes first.
+constexpr Scheduler kSchedulers[] = {
+    {"Open MPI", "OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE",
+     locate_mpi},
+    {"PMI", "PMI_RANK", "PMI_SIZE", "MPI_LOCALNRANKS", locate_mpi},
+    {"torchrun", "RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", locate_torchrun},
+    {"Kubeflow", "PET_NODE_RANK", "PET_NNODES", "", locate_kubeflow, true},
+    {"SkyPilot", "SKYPILOT_NODE_RANK", "SKYPILOT_NUM_NODES", "", locate_skypilot, true},
+    {"Slurm", "SLURM_PROCID", "SLURM_NTASKS", "", locate_slurm, true},
+};
 
-LaunchPlace read_ranks_and_size(const Launcher& launcher, const VariableReader& in,
-                                const LaunchHints& hints) {
-  LaunchPlace place{.launcher = launcher.name};
-  place.rank = in.number(launcher.rank);
-  if (launcher.size) {
-    const bool step =
-        std::string(launcher.size) == "SLURM_NTASKS" && in.has("SLURM_STEP_NUM_TASKS");
-    place.size = in.number(step ? "SLURM_STEP_NUM_TASKS" : launcher.size);
-  } else if (hints.size) {
-    place.size = *hints.size;
+SchedulerTask read_task(const Scheduler& scheduler, const Environment& environment) {
+  const VariableReader in(environment, scheduler.name);
+  SchedulerTask task{scheduler.name, in.number(scheduler.rank)};
+  if (scheduler.locate == locate_slurm) {
+    task.is_batch_script = in.has("ENVIRONMENT") && environment.at("ENVIRONMENT") == "BATCH" &&
+                           !in.has("SLURM_STEP_ID");
+    if (in.has("SLURM_STEP_NUM_TASKS")) {
+      task.size = in.number("SLURM_STEP_NUM_TASKS");
+    } else if (in.has(scheduler.size) || !task.is_batch_script) {
+      task.size = in.number(scheduler.size);
+    }
   } else {
-    in.fail("the number of nodes is unknown: add --nodes N");
+    task.size = in.number(scheduler.size);
   }
-  for (const char* name : launcher.local_ranks) {
-    if (!in.has(name)) continue;
-    place.local_rank = in.number(name);
-    break;
+  if (task.rank >= task.size) {
+    in.fail(fmt::format("rank {} is out of range for {} tasks; add machines with `hemiola join`",
+                        task.rank, task.size));
   }
-  place.later = place.rank >= place.size && place.rank < hints.max_nodes;
-  if (place.rank >= place.size && !place.later) {
-    in.fail(fmt::format("rank {} is out of range for {} nodes; ranks start at 0", place.rank,
-                        place.size));
-  }
-  return place;
+  return task;
 }
 
-std::string claim_of(const LaunchPlace& p) {
-  return fmt::format("{} says rank {} of {}", p.launcher, p.rank, p.size);
-}
-
-// Each of these three starts the processes itself, so only one of them can be right.
-bool starts_processes_itself(const Launcher& launcher) {
-  return launcher.present == started_by_open_mpi || launcher.present == started_by_pmi ||
-         launcher.present == started_by_torchrun;
-}
-
-bool all_on_this_machine(const Launcher& launcher, const VariableReader& in, uint32_t size) {
-  if (launcher.present == started_by_slurm) return in.number_or("SLURM_STEP_NUM_NODES", 0) == 1;
-  return in.number_or("OMPI_COMM_WORLD_LOCAL_SIZE", 0) == size ||
-         in.number_or("MPI_LOCALNRANKS", 0) == size || in.number_or("LOCAL_WORLD_SIZE", 0) == size;
-}
-
-bool batch_script_without_srun(const Environment& e) {
-  const auto kind = e.find("ENVIRONMENT");
-  return kind != e.end() && kind->second == "BATCH" && !e.contains("SLURM_STEP_ID");
+std::string claim_of(const SchedulerTask& task) {
+  return fmt::format("{} says rank {} of {}", task.scheduler, task.rank, task.size);
 }
 
 }  // namespace
 
-std::optional<LaunchPlace> find_place(const Environment& environment, const LaunchHints& hints) {
-  const Launcher* chosen = nullptr;
-  LaunchPlace place;
-  for (const Launcher& launcher : launchers()) {
-    if (!launcher.present(environment)) continue;
-    if (chosen && !(starts_processes_itself(*chosen) && starts_processes_itself(launcher)))
-      continue;
-    const LaunchPlace found =
-        read_ranks_and_size(launcher, VariableReader(environment, launcher.name), hints);
-    if (chosen && (found.rank != place.rank || found.size != place.size)) {
-      throw Error("two launchers contradict each other: " + claim_of(place) + ", " +
+Environment environment() {
+  Environment all;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string text = *entry;
+    const size_t at = text.find('=');
+    if (at != std::string::npos) all[text.substr(0, at)] = text.substr(at + 1);
+  }
+  return all;
+}
+
+std::optional<SchedulerTask> find_task(const Environment& environment) {
+  if (environment.contains(kAgentVariable)) return std::nullopt;  // the ranks are those of nodes
+  const Scheduler* chosen = nullptr;
+  SchedulerTask task;
+  for (const Scheduler& scheduler : kSchedulers) {
+    if (!scheduler.is_present(environment) || (chosen && scheduler.may_be_outer)) continue;
+    const SchedulerTask found = read_task(scheduler, environment);
+    if (chosen && (found.rank != task.rank || found.size != task.size)) {
+      throw Error("two schedulers contradict each other: " + claim_of(task) + ", " +
                   claim_of(found) + "; unset the variables of one");
     }
-    if (!chosen) chosen = &launcher, place = found;
+    if (!chosen) chosen = &scheduler, task = found;
   }
-  if (!chosen) return std::nullopt;
+  if (task.size == 1) return std::nullopt;
   const VariableReader in(environment, chosen->name);
-  if (hints.size && *hints.size != place.size) {
-    in.fail(fmt::format("it started {} processes while cluster.nodes is {}; the two must be equal",
-                        place.size, *hints.size));
+  task.port = kDefaultPort;
+  chosen->locate(in, task);
+  if (in.number_or(chosen->local_size, 0) == task.size) task.host = "127.0.0.1";
+  return task;
+}
+
+void refuse_several_ranks(const Environment& environment) {
+  const auto size = environment.find("WORLD_SIZE");
+  if (environment.contains(kAgentVariable) && size != environment.end() && size->second != "1") {
+    throw Error(
+        "this process descends from a node of `hemiola run`, but has not inherited its place in "
+        "the job; let the programs in between keep the descriptor in HEMIOLA_CONTROL_FD open, or "
+        "unset WORLD_SIZE to train alone");
   }
-  if (place.size == 1 && !place.later) return place;
-  if (chosen->present == started_by_slurm && batch_script_without_srun(environment)) {
-    in.fail("the program runs in the batch script itself: write \"srun hemiola train ...\" there");
-  }
-  if (!hints.rendezvous.empty()) {
-    place.rendezvous = hints.rendezvous;
-    return place;
-  }
-  place.rendezvous = chosen->rendezvous(in, place, hints);
-  // Prefer the loopback address, because the host's name may resolve to an address that other
-  // machines can reach, and that would require a secret file.
-  if (hints.max_nodes <= place.size && all_on_this_machine(*chosen, in, place.size)) {
-    place.rendezvous = "tcp:127.0.0.1" + place.rendezvous.substr(place.rendezvous.rfind(':'));
-  }
-  return place;
+  const auto task = find_task(environment);
+  if (!task) return;
+  const char* command = task->scheduler == "torchrun" ? "torchrun ... -m hemiola"
+                        : task->scheduler == "Slurm"  ? "srun hemiola"
+                                                      : "hemiola";
+  throw Error(fmt::format(
+      "this program is one of {} tasks of {}, which cannot start a job's nodes by itself; have it "
+      "start one launcher or agent on each machine, as in `{} run -n gpu python train.py`",
+      task->size, task->scheduler, command));
+}
+
+bool holds_allocation(const Environment& environment) {
+  const auto is_present = [&](const Scheduler& s) { return s.is_present(environment); };
+  return environment.contains("KUBERNETES_SERVICE_HOST") ||
+         std::ranges::any_of(kSchedulers, is_present);
 }
 
 std::string first_host(const std::string& node_list) {

@@ -1,8 +1,7 @@
 #include "hemiola/control/secret.h"
 
-#include <fcntl.h>
-#include <fmt/core.h>
-#include <sys/file.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "hemiola/net/hmac.h"
 #include "hemiola/net/socket.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/failure_text.h"
@@ -21,23 +21,6 @@ namespace {
 constexpr size_t kSecretBytes = 32;
 // 128 bits in hexadecimal. Whoever has seen a handshake can test guesses offline.
 constexpr size_t kMinTokenLength = 32;
-
-[[noreturn]] void refuse(const std::string& what) {
-  throw Error(what + "; give every node the same `cluster.secret_file` instead");
-}
-
-// Refuses a symbolic link or a folder that others can access, because they could know the secret.
-net::Fd private_folder(const std::string& path) {
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
-    refuse("cannot make the folder " + path + " for the job's secret: " + errno_text(errno));
-  }
-  net::Fd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-  struct stat info {};
-  const bool is_private = folder && ::fstat(folder.get(), &info) == 0 &&
-                          info.st_uid == ::geteuid() && (info.st_mode & (S_IRWXG | S_IRWXO)) == 0;
-  if (!is_private) refuse(path + ", the folder for the job's secret, is not private to this user");
-  return folder;
-}
 
 std::string checked_secret(std::string secret, const std::string& source) {
   while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();
@@ -69,26 +52,38 @@ std::string read_secret_file(const std::string& file) {
   return checked_secret(text_in(file), file);
 }
 
-std::string secret_of_user(const std::string& folder) {
-  const net::Fd folder_fd = private_folder(folder);
-  const net::Fd file(
-      ::openat(folder_fd.get(), "secret", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-  // We hold the lock, so a file that is too short is either new or its writer has crashed.
-  if (file && ::flock(file.get(), LOCK_EX) == 0) {
-    std::string secret(kSecretBytes, '\0');
-    if (::pread(file.get(), secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes}) return secret;
-    secret = random_secret();
-    if (::pwrite(file.get(), secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes})
-      return secret;
-  }
-  refuse("cannot keep the job's secret in " + folder + ": " + errno_text(errno));
+std::string random_token() {
+  return fmt::format("{:02x}", fmt::join(net::bytes_of_text(random_secret()), ""));
 }
 
-std::string secret_of_user() { return secret_of_user(folder_of_user()); }
+// Linking is atomic also on a network file system, and fails if another task was first.
+std::string token_in_home(const std::string& home) {
+  const std::string folder = home + "/.hemiola", file = folder + "/token";
+  if (!is_there(file)) {
+    ::mkdir(folder.c_str(), S_IRWXU);
+    std::string draft = file + ".XXXXXX";
+    const net::Fd out(home.empty() ? -1 : ::mkstemp(draft.data()));
+    const std::string token = random_token() + "\n";
+    const bool is_made =
+        out && ::write(out.get(), token.data(), token.size()) == std::ssize(token) &&
+        ::fsync(out.get()) == 0 && (::link(draft.c_str(), file.c_str()) == 0 || errno == EEXIST);
+    if (out) ::unlink(draft.c_str());
+    if (!is_made) {
+      throw Error("cannot keep the job's token in " + file +
+                  "; set HEMIOLA_TOKEN for all tasks to a result of `openssl rand -hex 32`");
+    }
+  }
+  return read_secret_file(file);
+}
 
+// Refuses a symbolic link, and a folder that others can access.
 std::string folder_of_user() {
   const std::string path = "/tmp/hemiola-" + std::to_string(::geteuid());
-  private_folder(path);
+  ::mkdir(path.c_str(), S_IRWXU);
+  struct stat info {};
+  if (::lstat(path.c_str(), &info) != 0 || !S_ISDIR(info.st_mode) || info.st_uid != ::geteuid() ||
+      (info.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+    throw Error(path + " must be a folder that is private to this user; have it deleted");
   return path;
 }
 

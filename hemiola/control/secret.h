@@ -7,6 +7,7 @@ namespace hemiola {
 
 // 32 random bytes.
 std::string random_secret();
+std::string random_token();  // the same in hexadecimal
 
 // Throws Error unless only its owner has access to the file and the secret has at least 32 bytes.
 std::string read_secret_file(const std::string& file);
@@ -19,9 +20,8 @@ std::string take_token(const std::string& file);
 // would depend on how a process was started. Throws Error.
 std::string folder_of_user();
 
-// This user's secret for jobs on one machine. The first caller creates it in `folder`, where it
-// stays, so nodes may start in any order. Throws Error, also if other users can access the folder.
-std::string secret_of_user(const std::string& folder);
-std::string secret_of_user();
+// The token of this user's jobs under a scheduler, whose machines usually share the home folder.
+// The first caller makes it. Throws Error.
+std::string token_in_home(const std::string& home);
 
 }  // namespace hemiola

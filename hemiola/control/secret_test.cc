@@ -25,55 +25,22 @@ void expect_error_containing(const std::string& expected_text, const Call& call)
   }
 }
 
-TEST(Secret, Nodes_that_start_concurrently_all_get_the_same_secret) {
+TEST(Secret, Tasks_that_start_concurrently_all_get_the_same_private_token) {
   const test::TempFolder folder;
   for (int job = 0; job < 20; ++job) {
     const std::string path = folder.path(std::to_string(job));
+    std::filesystem::create_directory(path);
     std::vector<std::string> found(8);
     {
       std::vector<std::jthread> nodes;
-      for (std::string& secret : found) nodes.emplace_back([&] { secret = secret_of_user(path); });
+      for (std::string& secret : found) nodes.emplace_back([&] { secret = token_in_home(path); });
     }
     EXPECT_EQ(std::set(found.begin(), found.end()).size(), 1U);
-    EXPECT_EQ(secret_of_user(path), found[0]) << "a later node, or the next job";
+    EXPECT_EQ(token_in_home(path), found[0]) << "a later task, or the next job";
   }
-}
-
-TEST(Secret, A_truncated_secret_file_is_replaced_with_a_new_secret) {
-  const test::TempFolder folder;
-  const std::string path = folder.path("own");
-  const std::string before = secret_of_user(path);
-  std::filesystem::resize_file(path + "/secret", 5);
-  const std::string after = secret_of_user(path);
-  EXPECT_NE(after, before);
-  EXPECT_EQ(secret_of_user(path), after);
-}
-
-TEST(Secret, Only_the_owner_can_access_the_secret_file_and_its_folder) {
-  const test::TempFolder folder;
-  const std::string path = folder.path("own");
-  secret_of_user(path);
-  struct stat info {};
-  ASSERT_EQ(::stat((path + "/secret").c_str(), &info), 0);
-  EXPECT_EQ(info.st_mode & 0777, 0600U);
-  ASSERT_EQ(::stat(path.c_str(), &info), 0);
-  EXPECT_EQ(info.st_mode & 0777, 0700U);
-}
-
-TEST(Secret, A_folder_that_others_may_have_prepared_is_refused) {
-  const test::TempFolder folder;
-  const std::string path = folder.path("own");
-  secret_of_user(path);
-  std::filesystem::create_symlink(path, folder.path("link"));
-  expect_error_containing("not private to this user", [&] { secret_of_user(folder.path("link")); });
-  ::chmod(path.c_str(), 0750);
-  expect_error_containing("`cluster.secret_file`", [&] { secret_of_user(path); });
-  expect_error_containing("not private to this user",
-                          [&] { secret_of_user(folder.write("file", "")); });
-  if (::geteuid() != 0) return;
-  ::chmod(path.c_str(), 0700);
-  ASSERT_EQ(::chown(path.c_str(), 65534, 65534), 0);
-  expect_error_containing("not private to this user", [&] { secret_of_user(path); });
+  ::chmod(folder.path("0/.hemiola/token").c_str(), 0644);
+  expect_error_containing("chmod 600", [&] { token_in_home(folder.path("0")); });
+  expect_error_containing("HEMIOLA_TOKEN", [&] { token_in_home(folder.write("file", "")); });
 }
 
 TEST(Secret, A_user_supplied_secret_file_must_be_long_enough_and_private) {

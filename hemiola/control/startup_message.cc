@@ -35,6 +35,7 @@ StartupMessage common_startup_message(const EngineConfig& config, const Flags& f
                                       const LaunchOptions& options) {
   StartupMessage common{
       config.named, flags, {}, config.name, config.cluster.nodes, !options.command.empty()};
+  common.place.on_one_machine = options.is_local();
   if (common.user_program && runs_python(options.command)) {
     const char* threads = std::getenv(kThreadCountVariable);
     common.environment[kThreadCountVariable] = threads ? threads : "1";
@@ -51,8 +52,8 @@ StartupMessage startup_message_for(StartupMessage startup, const NodePlace& plac
   if (place.joins_later) startup.flags.faults.throwing_step = 0;
   // The variables of torchrun, with which a program chooses its GPU, for example.
   Environment& variables = startup.environment;
-  variables["RANK"] = variables["LOCAL_RANK"] = std::to_string(place.self.value);
-  variables["WORLD_SIZE"] = variables["LOCAL_WORLD_SIZE"] = std::to_string(startup.nodes);
+  variables["RANK"] = std::to_string(place.self.value);
+  variables["WORLD_SIZE"] = std::to_string(startup.nodes);
   variables["HEMIOLA_RESTARTS"] = std::to_string(restarts);
   return startup;
 }
@@ -67,9 +68,10 @@ Bytes encode(const StartupMessage& startup) {
   w.put_text(f.events_file);
   w.put(f.faults);
   const NodePlace& p = startup.place;
-  w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
+  w.put(p.self).put_text(p.listen).put_text(p.address).put_text(p.rendezvous).put_text(p.secret);
   w.put_text(p.agent)
       .put_text(p.store_socket)
+      .put(p.on_one_machine)
       .put(p.joins_later)
       .put(p.precedes_job)
       .put(p.instance);
@@ -100,11 +102,12 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   f.faults = r.get<Faults>();
   startup.place.self = r.get<NodeId>();
   startup.place.listen = r.get_text();
-  startup.place.host = r.get_text();
+  startup.place.address = r.get_text();
   startup.place.rendezvous = r.get_text();
   startup.place.secret = r.get_text();
   startup.place.agent = r.get_text();
   startup.place.store_socket = r.get_text();
+  startup.place.on_one_machine = r.get<bool>();
   startup.place.joins_later = r.get<bool>();
   startup.place.precedes_job = r.get<bool>();
   startup.place.instance = r.get<uint64_t>();

@@ -1,4 +1,4 @@
-// The first message on a node's control connection to the supervisor. It contains the job's secret,
+// The first message on a node's control connection to its agent. It contains the job's secret,
 // and is therefore not passed in arguments or environment variables.
 //
 // It is sent as its size in four bytes, followed by encode(startup). After it come single-byte
@@ -26,7 +26,7 @@ struct StartupMessage {
   std::string name;    // of the job
   uint32_t nodes = 1;  // how many there are at the start of the job
 
-  // These are needed to start the process, which on another machine its agent does.
+  // These are needed to start the process, which its agent does.
   bool user_program = false;
   Environment environment;
 };
@@ -34,7 +34,8 @@ struct StartupMessage {
 // The fields that all processes of an attempt share, except for those of `place`.
 StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
                                       const LaunchOptions& options);
-// Adds those of one process, with a new instance. `place` is as in Machines::start().
+// Adds those of one process, with a new instance. `place` has its number and the two flags
+// about the job.
 StartupMessage startup_message_for(StartupMessage common, const NodePlace& place,
                                    uint32_t restarts);
 

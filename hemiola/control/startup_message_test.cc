@@ -21,7 +21,7 @@ StartupMessage example() {
   startup.flags.faults.stall_chance = 0.25;
   startup.flags.faults.throwing_node = 3, startup.flags.faults.throwing_step = 40;
   startup.flags.resume = {"runs/x/checkpoints/ckpt-000007", 6, 8, 7, 9};
-  startup.place = {NodeId{2}, "unix:/tmp/a", "here", "unix:/tmp/b", "secret"};
+  startup.place = {NodeId{2}, "here", "unix:/tmp/b", "secret", "unix:/tmp/a"};
   startup.place.store_socket = "/tmp/store";
   startup.place.agent = "unix:/tmp/agent";
   startup.flags.next_checkpoint = 10;
@@ -61,7 +61,7 @@ TEST(StartupMessage, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.flags.resume.last, 9U);
   EXPECT_EQ(decoded.place.self, NodeId{2});
   EXPECT_EQ(decoded.place.listen, "unix:/tmp/a");
-  EXPECT_EQ(decoded.place.host, "here");
+  EXPECT_EQ(decoded.place.address, "here");
   EXPECT_EQ(decoded.place.rendezvous, "unix:/tmp/b");
   EXPECT_EQ(decoded.place.secret, "secret");
   EXPECT_EQ(decoded.place.store_socket, "/tmp/store");

@@ -3,12 +3,12 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
+#include <cerrno>
 #include <cstdlib>
 #include <memory>
 #include <utility>
 
 #include "hemiola/control/node_outcome.h"
-#include "hemiola/control/node_process.h"
 #include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
@@ -51,6 +51,17 @@ SupervisorLink* cached_link() {
 }
 
 }  // namespace
+
+void send_on_control(int fd, const void* data, size_t size) {
+  const char* at = static_cast<const char*>(data);
+  while (size > 0) {
+    const ssize_t n = ::send(fd, at, size, MSG_NOSIGNAL);
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return;
+    at += n;
+    size -= static_cast<size_t>(n);
+  }
+}
 
 bool has_supervisor() { return cached_link() != nullptr; }
 

@@ -1,5 +1,5 @@
-// A node's end of the control connection to the supervisor. The descriptor is passed in
-// HEMIOLA_CONTROL_FD, so the node may also be a child of a script that the supervisor has started.
+// A node's end of the control connection to its agent, which acts for the supervisor. The
+// descriptor is passed in HEMIOLA_CONTROL_FD, so the node may also be a child of a script.
 #pragma once
 
 #include <exception>
@@ -9,6 +9,9 @@
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {
+
+// Sends all bytes on a blocking socket, unless its other end is closed.
+void send_on_control(int fd, const void* data, size_t size);
 
 class SupervisorLink {
  public:

@@ -56,6 +56,13 @@ void remove_listed_files(const std::string& folder) try {
 
 }  // namespace
 
+bool is_reserved(const std::string& name) {
+  const std::string first = name.substr(0, name.find('/'));
+  return first.starts_with('.') || first == "checkpoints" || first == "model" || first == "lock" ||
+         first == "launcher" || first == "job.toml" || first == "checkpoint-host" ||
+         first == "report.html";
+}
+
 uint64_t file_version(const std::string& path) {
   struct stat info {};
   if (::stat(path.c_str(), &info) != 0) return 0;

@@ -33,7 +33,7 @@ Bytes encode_membership(const Membership& membership) {
   out.put(membership.generation);
   encode(out, membership.members);
   encode(out, membership.leaving);
-  out.put(membership.begun).put_text(membership.run).put(membership.finished);
+  out.put(membership.begun).put_text(membership.run);
   return std::move(out).take();
 }
 
@@ -58,7 +58,6 @@ std::optional<Membership> decode_membership(const Bytes& body) {
   }
   membership.begun = in.get<bool>();
   membership.run = in.get_text();
-  membership.finished = in.get<bool>();
   if (!in.finished()) return std::nullopt;
   return membership;
 }

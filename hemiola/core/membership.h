@@ -37,11 +37,8 @@ struct Membership {
   std::vector<Member> leaving;
   // Whether workers have run in an earlier generation.
   bool begun = false;
-  // Encodes the run's id, its output folder, the checkpoint to resume from, and any error in
-  // choosing these. The first leader sets it, and later ones keep it.
+  // Encodes the run and the checkpoint to resume from. The first leader sets it.
   std::string run;
-  // Meaningful only if over(): the job has done all its work and was not stopped early.
-  bool finished = false;
 
   size_t nodes() const { return members.size(); }
   uint32_t workers() const {
@@ -77,8 +74,6 @@ struct Membership {
     }
     return false;
   }
-  // Whether the job has shut down gracefully. `run` then says which run has ended.
-  bool over() const { return generation > Generation{0} && participants() == 0; }
 };
 
 // Decoding returns nullopt if the bytes are malformed, if a node occurs twice, or if the workers

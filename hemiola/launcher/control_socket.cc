@@ -78,7 +78,7 @@ std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
       !std::filesystem::equivalent(link_to_run(path), run_folder, missing)) {
     return std::nullopt;
   }
-  const auto response = net::send_request(path, request_text(request));
+  const auto response = send_request(path, request_text(request));
   if (!response) return std::nullopt;  // a killed supervisor has left the file behind
   const size_t line = response->find('\n');
   if (line == std::string::npos) {

@@ -24,7 +24,7 @@ class ControlSocket {
   void serve(const std::function<ControlResponse(const ControlRequest&)>& answer);
 
  private:
-  net::RequestServer server_;
+  RequestServer server_;
   const std::string address_file_;
 };
 

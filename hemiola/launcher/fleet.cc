@@ -6,6 +6,7 @@
 
 #include <filesystem>
 
+#include "hemiola/agent/agent.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
@@ -18,53 +19,98 @@ namespace {
 constexpr Duration kCloseLimit = seconds(2), kRefusalNoticeInterval = seconds(30);
 constexpr uint32_t kMaxSlots = 4096;
 
-net::Address listening_address(const std::string& text) try {
-  if (text.empty()) return {};
-  return net::Address::parse((text.find(':') == text.npos ? "tcp:0.0.0.0:" : "tcp:") + text);
+// For what no descriptor announces, such as a silence.
+constexpr int kCheckIntervalMs = 100;
+// The other machines of a run find its new launcher within this time (agent/uplink.cc).
+constexpr Duration kSearchTime = seconds(10);
+
+// The host is empty if there is only a port.
+net::Address parse_listen(const std::string& text) try {
+  if (text.find(':') != text.npos) return net::Address::parse("tcp:" + text);
+  return {.port = net::Address::parse("tcp:any:" + text).port};
 } catch (const Error&) {
   throw Error("`" + text + "` is not a valid value for --listen; write PORT or HOST:PORT");
 }
 
 }  // namespace
 
-Fleet::Connection::Connection(net::Connector::Result result, Instant now)
-    : id(random_id()), address(result.address), channel(std::move(result), now) {}
+net::Address address_for_tasks(const LaunchOptions& options) {
+  const SchedulerTask& task = options.task.value();
+  net::Address address =
+      options.listen.empty() ? net::Address{.port = task.port} : parse_listen(options.listen);
+  if (address.host.empty()) address.host = task.host;
+  if (address.host.empty() || address.port == 0) {
+    throw Error(task.scheduler +
+                " does not tell its tasks where the first one is; add --listen "
+                "HOST:PORT with the address of the first machine");
+  }
+  return address;
+}
+
+// A machine's own name may lead to a loopback address, or not be published yet.
+net::Address listening_address(const LaunchOptions& options) {
+  if (!options.task && options.listen.empty()) return {};
+  net::Address address = options.task ? address_for_tasks(options) : parse_listen(options.listen);
+  if (address.host.empty() || (options.task && !names_loopback(address.host)))
+    address.host = address.host.find(':') == std::string::npos ? "0.0.0.0" : "::";
+  return address;
+}
+
+Fleet::Connection::Connection(net::Connector::Result result, bool is_child, Instant now)
+    : id(random_id()), address(result.address), channel(std::move(result), now, !is_child) {}
 
 Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
-             ProgressOf progress_of)
+             Start start)
     : config_(config),
       options_(options),
-      files_(flags.run_folder),
-      given_token_(take_token(config.connections.secret_file)),
-      token_(files_.choose_token(given_token_)),
-      welcome_{flags.run_id,
-               flags.run_folder,
-               std::filesystem::current_path(),
-               files_.mark(),
-               config.cluster.patience,
-               !options.command.empty(),
-               hash_of_arguments(options.command),
-               hash_of_script(options.command)},
-      address_(listening_address(options.listen)),
+      files_(options.is_local() ? std::nullopt
+                                : std::optional<LauncherFiles>(std::in_place, flags.run_folder)),
+      token_(files_ ? files_->choose_token(start.token) : random_token()),
+      inherited_(files_ ? files_->load() : SavedAttempt()),
+      has_predecessor_(start.continues_from_copy || inherited_.id != 0),
+      started_at_(steady_now()),
+      begins_after_(started_at_ + (start.continues_from_copy ? kSearchTime : Duration{})),
+      address_(listening_address(options)),
       connector_(
           token_, kLauncherName,
-          options.listen.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
-      hosts_(options, options.starts_nodes ? config.cluster.nodes : 0, token_, flags.run_id,
+          address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
+      welcome_(make_welcome(flags)),
+      hosts_(options, options.own_nodes.value_or(config.cluster.nodes), token_, flags.run_id,
              address_.host),
-      roster_(files_.load(), config.cluster.silence_limit, steady_now()),
-      results_(config, flags, std::move(progress_of)),
+      roster_(inherited_, config.cluster.silence_limit, started_at_),
+      results_(config, flags, std::move(start.progress_of)),
       // Without O_NONBLOCK, opening a FIFO whose reader has gone would wait for another.
       events_file_(::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)),
       output_(STDOUT_FILENO),
       errors_(STDERR_FILENO),
       events_(events_file_.get()) {
   raise_limit_of_open_files();
-  files_.save(roster_.to_save());
-  if (!options.listen.empty()) print_how_to_join();
-  if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
+  if (files_) files_->save(roster_.to_save());
+  if (!options.task && !options.listen.empty()) print_how_to_join(!start.token.empty());
+  if (options.task && !is_open_to_machines() && !flags.quiet)
+    notice(fmt::format("{} has started {} tasks", options.task->scheduler, options.task->size));
+  if (awaits_takeover() || start.continues_from_copy)
+    notice("waiting for the machines of the previous launcher");
 }
 
-void Fleet::print_how_to_join() const {
+Welcome Fleet::make_welcome(const Flags& flags) const {
+  return {.run_id = flags.run_id,
+          .run_folder = flags.run_folder,
+          .working_directory = std::filesystem::current_path(),
+          .mark = files_ ? files_->mark() : "",
+          .patience = config_.cluster.patience,
+          .needs_command = !options_.command.empty(),
+          .hash_of_arguments = hash_of_arguments(options_.command),
+          .hash_of_script = hash_of_script(options_.command),
+          .job_name = config_.name,
+          .scheduler_job = options_.task ? options_.task->job : "",
+          .is_new_run = !flags.resume && !has_predecessor_,
+          .uses_tcp = config_.connections.tcp,
+          .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
+          .job_words = options_.job_words};
+}
+
+void Fleet::print_how_to_join(bool was_token_given) const {
   const bool is_any = address_.host == "0.0.0.0" || address_.host == "::";
   const net::Address address{.host = is_any ? host_name() : address_.host,
                              .port = connector_.port()};
@@ -72,9 +118,9 @@ void Fleet::print_how_to_join() const {
   print_notice(
       fmt::format("to add a machine, run this on it, with the token from {}:\n  HEMIOLA_TOKEN=... "
                   "hemiola join {} {}",
-                  given_token_.empty() ? files_.token_file()
-                  : file.empty()       ? "HEMIOLA_TOKEN"
-                                       : file,
+                  !was_token_given ? files_->token_file()
+                  : file.empty()   ? "HEMIOLA_TOKEN"
+                                   : file,
                   address.text().substr(4), shell_words(options_.command)));
   if (net::resolve(address_).front().is_local())
     print_notice(address_.host +
@@ -87,8 +133,22 @@ void Fleet::notice(const std::string& text) {
 
 // ---- Attempts
 
+// Built-in models and tables start better with all nodes, and the tasks come within moments.
+bool Fleet::awaits_tasks() {
+  if (!options_.task || has_begun_ || roster_.can_take_over()) return false;
+  const size_t tasks = is_open_to_machines() ? config_.cluster.nodes : options_.task->size;
+  if (roster_.machines() >= tasks) return false;
+  if (steady_now() - started_at_ < config_.cluster.join_timeout) return true;
+  if (roster_.slots() >= config_.cluster.min_nodes && config_.survives()) {
+    notice(fmt::format("only {} of {}'s {} tasks have connected; the job begins without the others",
+                       roster_.machines(), options_.task->scheduler, tasks));
+  }
+  return false;
+}
+
 bool Fleet::is_ready() {
-  if (hosts_.is_connecting()) return false;
+  if (hosts_.is_connecting() || awaits_tasks()) return false;
+  if (steady_now() < begins_after_ && !roster_.can_take_over()) return false;
   // At the start, an unreachable host is likely a mistake.
   if (const auto names = hosts_.unreachable();
       !has_begun_ && !awaits_takeover() && !names.empty()) {
@@ -96,15 +156,20 @@ bool Fleet::is_ready() {
                             fmt::join(names, ", ")),
                 ErrorCode::unavailable);
   }
-  const uint32_t needed = config_.survives() ? config_.cluster.min_nodes : config_.cluster.nodes;
+  // In a local job no machine can come, so the nodes report it if they are too few.
+  const uint32_t needed = options_.is_local()  ? 1
+                          : config_.survives() ? config_.cluster.min_nodes
+                                               : config_.cluster.nodes;
   if (roster_.can_take_over() || roster_.slots() >= needed) return roster_.is_settled();
   if (!lacks_machines_since_) lacks_machines_since_ = steady_now();
-  if (options_.listen.empty() && steady_now() - *lacks_machines_since_ >
-                                     config_.cluster.patience + config_.cluster.join_timeout) {
-    throw Error("too few hosts can be reached; continue with --resume when they are back",
+  const Duration limit =
+      config_.cluster.join_timeout +
+      (options_.task && !is_open_to_machines() ? Duration{} : config_.cluster.patience);
+  if ((options_.task || options_.listen.empty()) && steady_now() - *lacks_machines_since_ > limit) {
+    throw Error("too few machines can be reached; continue with --resume when they are back",
                 ErrorCode::unavailable);
   }
-  if (roster_.is_settled())
+  if (roster_.is_settled() && !options_.is_local())
     notice(fmt::format("waiting for machines: {} of {} nodes", roster_.slots(), needed));
   return false;
 }
@@ -119,12 +184,12 @@ uint32_t Fleet::begin(const Flags& flags) {
   last_notice_.clear();
   StartupMessage common = common_startup_message(config_, flags, options_);
   common.place.secret = random_secret();
-  if (config_.survives()) {
-    common.place.store_socket = "the agent's";  // which replaces any path with its own
-    common.settings.push_back(
-        {"cluster.max_nodes", std::to_string(config_.max_nodes()), "the launcher"});
-  }
-  roster_.begin(random_id(), std::move(common), config_.max_nodes(), config_.cluster.min_nodes);
+  // A scheduler's machines may have more GPUs than the first.
+  const bool takes_all = options_.task && !config_.has_named("cluster.max_nodes");
+  const uint32_t max_nodes = std::max(config_.max_nodes(), takes_all ? roster_.slots() : 0);
+  if (config_.survives())
+    common.settings.push_back({"cluster.max_nodes", std::to_string(max_nodes), "the launcher"});
+  roster_.begin(random_id(), std::move(common), max_nodes, config_.cluster.min_nodes);
   if (!roster_.status_of(roster_.leader()).sees_run_folder) open_first_files(flags.resume);
   return roster_.common_startup().nodes;
 }
@@ -168,14 +233,14 @@ void Fleet::end(JobPolicy::Result& result) {
     result.restart = JobPolicy::Result::Restart::yes;
     return;
   }
-  if (!options_.listen.empty() && (roster_.refuse_broken_machines() || lacks_machines))
+  if (is_open_to_machines() && (roster_.refuse_broken_machines() || lacks_machines))
     result.restart = JobPolicy::Result::Restart::yes;
 }
 
 void Fleet::close(int exit_code) {
   const auto is_started = [](const ProcessState& p) { return p.running && p.pid != 0; };
   // A dismissal would kill running nodes before they have saved.
-  if (awaits_takeover() || std::ranges::any_of(roster_.processes(), is_started)) {
+  if (files_ && (awaits_takeover() || std::ranges::any_of(roster_.processes(), is_started))) {
     return notice(
         "the nodes were not stopped; continue with --resume, or they save "
         "and stop after cluster.patience_s");
@@ -184,8 +249,9 @@ void Fleet::close(int exit_code) {
                     : exit_code == kStoppedEarlyStatus ? "been stopped"
                                                        : "failed";
   for (Connection& connection : connections_) {
-    connection.send(Dismissal{exit_code, fmt::format("the job has {}; see {} on {}", how,
-                                                     welcome_.run_folder, host_name())});
+    connection.send(Dismissal{
+        exit_code,
+        fmt::format("the job has {}; see {} on {}", how, welcome_.run_folder, host_name()), true});
   }
   // Closing first could discard the dismissals.
   for (const Instant end = steady_now() + kCloseLimit;
@@ -196,9 +262,9 @@ void Fleet::close(int exit_code) {
     for (Connection& connection : connections_) connection.channel.serve(steady_now());
     connections_.remove_if([](const Connection& c) { return !c.channel.error().empty(); });
   }
-  files_.close(exit_code == kDoneStatus);
+  if (files_) files_->close(exit_code == kDoneStatus);
   for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->drain();
-  if (const std::string files = welcome_.run_folder + "/files"; is_there(files))
+  if (const std::string files = welcome_.run_folder + "/files"; files_ && is_there(files))
     print_notice("what the program has saved on other machines is in " + files);
 }
 
@@ -233,12 +299,16 @@ void Fleet::send_orders() {
   if (!roster_.has(roster_.leader())) first_files_.clear();
   std::erase_if(uploads_, [this](const auto& entry) { return !roster_.has(entry.first); });
   roster_.hold_starts(!first_files_.empty());
-  files_.save(roster_.to_save());
+  if (files_) files_->save(roster_.to_save());
+  const std::string common = as_text(encode_message(roster_.orders_for(0)));
+  const bool is_news_to_all = std::exchange(common_orders_, common) != common;
   for (Connection& to : connections_) {
     if (to.machine == 0 || to.is_dismissed) continue;
     if (!roster_.has(to.machine)) to.channel.fail("it was given up");
-    const Bytes orders = encode_message(roster_.orders_for(to.machine));
-    if (std::exchange(to.orders, as_text(orders)) != as_text(orders)) to.channel.send(orders);
+    const std::string own =
+        as_text(encode_message(Orders{.processes = roster_.process_orders_for(to.machine)}));
+    if (std::exchange(to.process_orders, own) != own || is_news_to_all)
+      to.send(roster_.orders_for(to.machine));
   }
 }
 
@@ -283,30 +353,44 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
   ::poll(fds.data(), fds.size(), has_more ? 0 : kCheckIntervalMs);
 
   const Instant now = steady_now();
-  for (auto& result : connector_.serve(now)) on_connection(std::move(result), now);
+  const bool serves_all = now >= next_round_;
+  if (serves_all) next_round_ = now + milliseconds(kCheckIntervalMs);
+  const pollfd* polled = &fds[others];
   connections_.remove_if([&](Connection& from) {
-    const std::vector<Bytes> messages = from.channel.serve(now);
-    if (from.channel.last_heard() == now && roster_.has(from.machine))
-      roster_.on_heard(from.machine, now);
-    for (const Bytes& bytes : messages) {
-      auto message = decode_message(bytes);
-      if (!message) from.channel.fail("it sent an invalid message");
-      if (message && !from.is_dismissed) on_message(from, std::move(*message), now);
-    }
-    if (from.channel.error().empty()) return false;
-    if (roster_.has(from.machine))
-      notice(fmt::format("lost contact with {}: {}", roster_.status_of(from.machine).name,
-                         from.channel.error()));
-    on_closed(from.address, now);
-    return true;
+    const bool is_due = (polled++)->revents != 0 || serves_all;
+    return is_due && !serve(from, now);
   });
+  for (auto& result : connector_.serve(now)) on_connection(std::move(result), now);
   for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->write();
   return !std::exchange(has_news_, false) &&
          std::ranges::none_of(std::span(fds).first(others), &pollfd::revents);
 }
 
+bool Fleet::serve(Connection& from, Instant now) {
+  const std::vector<Bytes> messages = from.channel.serve(now);
+  if (from.channel.last_heard() == now && roster_.has(from.machine))
+    roster_.on_heard(from.machine, now);
+  for (const Bytes& bytes : messages) {
+    auto message = decode_message(bytes);
+    if (!message) from.channel.fail("it sent an invalid message");
+    if (message && !from.is_dismissed) on_message(from, std::move(*message), now);
+  }
+  if (from.channel.error().empty()) return true;
+  if (roster_.has(from.machine) && hosts_.is_child(hosts_.host_at(from.address))) {
+    notice("the agent of this machine has ended, and is started again");
+    roster_.remove(from.machine);
+    has_news_ = true;
+  } else if (roster_.has(from.machine)) {
+    notice(fmt::format("lost contact with {}: {}", roster_.status_of(from.machine).name,
+                       from.channel.error()));
+  }
+  on_closed(from.address, now);
+  return false;
+}
+
 void Fleet::on_connection(net::Connector::Result result, Instant now) {
-  if (result.fd) return connections_.emplace_back(std::move(result), now).send(welcome_);
+  const bool is_child = hosts_.is_child(hosts_.host_at(result.address));
+  if (result.fd) return connections_.emplace_back(std::move(result), is_child, now).send(welcome_);
   on_closed(result.address, now);
   if (result.refusal == net::Refusal::none || now < next_refusal_notice_) return;
   next_refusal_notice_ = now + kRefusalNoticeInterval;
@@ -360,11 +444,14 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
   if (status.machine == 0 || status.slots > kMaxSlots) throw Error("it sent an invalid status");
   status.name = replace_control_characters(status.name);
   const size_t host = hosts_.host_at(from.address);
-  net::Address seen = net::Address::parse(status.address);
-  seen.host = host < hosts_.size() ? hosts_.ip_of(host) : net::Address::parse(from.address).host;
-  std::vector<std::string> addresses = {status.address};
-  if (!status.is_announced && !seen.host.empty() && seen.text() != status.address)
-    addresses.push_back(seen.text());
+  std::vector<std::string> addresses;
+  if (!options_.is_local()) {
+    net::Address seen = net::Address::parse(status.address);
+    seen.host = host < hosts_.size() ? hosts_.ip_of(host) : net::Address::parse(from.address).host;
+    addresses = {status.address};
+    if (!status.is_announced && !seen.host.empty() && seen.text() != status.address)
+      addresses.push_back(seen.text());
+  }
 
   if (from.machine == 0) {
     if (Connection* old = connection_of(status.machine)) {
@@ -374,7 +461,7 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
     if (!first_files_.empty() && status.machine == roster_.leader())
       first_files_.front().on_new_channel();
     if (host < hosts_.size()) hosts_.on_attached(host);
-    if (host == hosts_.size() || roster_.has(status.machine))
+    if (roster_.has(status.machine) || (host == hosts_.size() && (!options_.task || has_begun_)))
       notice(status.name + " has connected");
   }
   from.machine = status.machine;
@@ -408,7 +495,7 @@ void Fleet::on_answer(Connection& from, const Answer& answer) {
   if (!answer.error.empty()) {
     const std::string problem =
         fmt::format("cannot send the checkpoint or the data to {}: {}", from.address, answer.error);
-    if (options_.listen.empty()) throw Error(problem, ErrorCode::unavailable);
+    if (!is_open_to_machines()) throw Error(problem, ErrorCode::unavailable);
     from.is_dismissed = true;
     return roster_.refuse(from.machine, problem);
   }

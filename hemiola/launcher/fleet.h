@@ -1,5 +1,5 @@
-// The launcher's side of a job on several machines. It keeps a channel to the agent of each
-// machine, carries out what roster.h and results.h decide, and forwards relayed links.
+// The launcher's side of its machines. It keeps a channel to the agent of each, carries out what
+// roster.h and results.h decide, and forwards relayed links. A local job is a fleet of one.
 #pragma once
 
 #include <list>
@@ -8,42 +8,47 @@
 #include "hemiola/control/output.h"
 #include "hemiola/control/relay_stream.h"
 #include "hemiola/launcher/hosts.h"
-#include "hemiola/launcher/machines.h"
+#include "hemiola/launcher/job_policy.h"
 #include "hemiola/launcher/roster.h"
 #include "hemiola/net/channel.h"
 
 namespace hemiola::fleet {
 
-class Fleet final : public Machines {
- public:
-  // `config` and `options` must outlive this object. Throws Error.
-  Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
-        ProgressOf progress_of);
+// Where the launcher listens, and where the tasks of a scheduler reach it. Both throw Error.
+net::Address listening_address(const LaunchOptions& options);
+net::Address address_for_tasks(const LaunchOptions& options);
 
-  void wait(std::vector<pollfd> fds) override;
-  bool is_ready() override;
-  uint32_t begin(const Flags& flags) override;
-  void start(const NodePlace& place, uint32_t restarts) override;
-  std::vector<ProcessState> processes() const override { return roster_.processes(); }
-  void forget(uint32_t node) override { roster_.forget(node); }
-  void request(uint32_t node, NodeProcess::Request request) override {
-    roster_.orders_for_node(node).request = static_cast<char>(request);
-  }
-  void interrupt(uint32_t node, int signal) override {
-    roster_.orders_for_node(node).signal = signal;
-  }
-  void kill(uint32_t node) override { roster_.orders_for_node(node).kill = true; }
-  std::optional<Membership> membership() const override { return roster_.membership(); }
-  void retire(uint32_t node) override { roster_.retire(node); }
-  std::vector<uint32_t> take_added_nodes() override { return roster_.take_added_nodes(); }
-  std::vector<uint32_t> take_removed_nodes() override { return roster_.take_removed_nodes(); }
-  bool is_collecting() override { return roster_.is_collecting(); }
-  void end(JobPolicy::Result& result) override;
-  void close(int exit_code) override;
+// The supervisor's calls for one attempt are is_ready(), begin(), those for processes, and end().
+class Fleet {
+ public:
+  struct Start {
+    std::string token = {};            // empty unless the user or the scheduler has given one
+    bool continues_from_copy = false;  // see runtime::NodeSetup
+    ProgressOf progress_of = {};
+  };
+
+  // `config` and `options` must outlive this object. Throws Error.
+  Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions& options, Start start);
+
+  // Works until something has happened, one of `fds` is ready, or 100 ms have passed.
+  void wait(std::vector<pollfd> fds);
+  // Whether an attempt can begin. Throws Error if waiting will not help.
+  bool is_ready();
+  // Whether an earlier launcher has begun this run, and none of its nodes is left.
+  bool has_lost_earlier_nodes() const { return has_predecessor_ && !roster_.can_take_over(); }
+  // Returns the number of nodes with which the attempt starts. If it takes over the attempt of a
+  // killed launcher, the roster has their processes already.
+  uint32_t begin(const Flags& flags);
+  // `place` has its number and the two flags about the job. Throws Error.
+  void start(const NodePlace& place, uint32_t restarts);
+  Roster& roster() { return roster_; }
+  // Corrects the result for what has happened to whole machines.
+  void end(JobPolicy::Result& result);
+  void close(int exit_code);
 
  private:
   struct Connection {
-    Connection(net::Connector::Result result, Instant now);
+    Connection(net::Connector::Result result, bool is_child, Instant now);
     void send(Message message) { channel.send(encode_message(std::move(message))); }
     void send(Segment segment) { relayed.push(std::move(segment)); }
 
@@ -52,12 +57,18 @@ class Fleet final : public Machines {
     net::Channel channel;
     MachineId machine = 0;  // 0 until its first Status
     bool is_dismissed = false;
-    std::string orders;  // the last that were sent
+    std::string process_orders;  // the last that were sent
     RelayQueue relayed;
   };
 
   bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }
-  void print_how_to_join() const;
+  // Whether new machines may come, because people or an autoscaler start them.
+  bool is_open_to_machines() const {
+    return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
+  }
+  bool awaits_tasks();
+  Welcome make_welcome(const Flags& flags) const;
+  void print_how_to_join(bool was_token_given) const;
   std::string copy_of_input(size_t index) const;
   void send_dismissals();
   void send_orders();
@@ -65,6 +76,8 @@ class Fleet final : public Machines {
   IncomingFiles& uploads_of(MachineId machine);
   // Returns false if one of `fds` is ready, or the roster may have changed.
   bool exchange(std::vector<pollfd> fds);
+  // Returns false if it has closed.
+  bool serve(Connection& from, Instant now);
   void on_connection(net::Connector::Result result, Instant now);
   void on_closed(const std::string& address, Instant now);
   void on_message(Connection& from, Message message, Instant now);
@@ -78,15 +91,20 @@ class Fleet final : public Machines {
 
   const EngineConfig& config_;
   const LaunchOptions& options_;
-  LauncherFiles files_;
-  const std::string given_token_, token_;
-  const Welcome welcome_;
+  std::optional<LauncherFiles> files_;  // none in a local job, which no launcher can take over
+  const std::string token_;
+  const SavedAttempt inherited_;
+  const bool has_predecessor_;
+  const Instant started_at_, begins_after_;
   const net::Address address_;  // at which it listens, if it does
   net::Connector connector_;
+  const Welcome welcome_;
   Hosts hosts_;
   Roster roster_;
   Results results_;
   std::list<Connection> connections_;
+  std::string common_orders_;  // the last that were sent
+  Instant next_round_;         // in which all connections are served
 
   const net::Fd events_file_;
   WriteQueue output_, errors_, events_;

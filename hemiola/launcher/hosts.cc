@@ -10,12 +10,15 @@
 #include <filesystem>
 #include <sstream>
 
-#include "hemiola/control/node_process.h"
+#include "hemiola/agent/agent.h"
+#include "hemiola/agent/node_process.h"
 #include "hemiola/control/output.h"
+#include "hemiola/control/supervisor_link.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
 #include "hemiola/net/hmac.h"
 #include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -51,7 +54,8 @@ std::optional<net::SocketAddress> resolve_host(const std::string& name) try {
 }  // namespace
 
 Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& token,
-             const std::string& run_id, const std::string& own_host) {
+             const std::string& run_id, const std::string& own_host)
+    : options_(options) {
   const bool is_local = options.hosts.empty();
   const std::vector<std::string> names = is_local ? std::vector{host_name()} : options.hosts;
   for (uint32_t node = 0; node < nodes; ++node) {
@@ -59,6 +63,7 @@ Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& to
     if (host_at(name) == size()) hosts_.push_back({{.token = token, .name = name}});
     ++hosts_[host_at(name)].setup.slots;
   }
+  if (options.is_local()) return;
   bool are_loopback = true;
   for (Host& host : hosts_) {
     const auto address = resolve_host(is_local ? own_host : host.setup.name);
@@ -73,6 +78,7 @@ Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& to
     setup.listen =
         net::Address{.host = is_local || are_loopback ? host.ip : "0.0.0.0", .port = options.port}
             .text();
+    if (options.task) continue;
     host.command = is_local ? local_command(options) : ssh_command(options, setup.name);
   }
 }
@@ -84,13 +90,18 @@ Hosts::~Hosts() {
 // The child inherits the blocked signals, so that Ctrl-C does not end it.
 void Hosts::start(Host& host) const {
   auto [own, other] = net::socket_pair();
-  const Bytes setup = encode_message(host.setup);
-  const auto size = static_cast<uint32_t>(setup.size());
-  send_on_control(own.get(), &size, sizeof size);
-  send_on_control(own.get(), setup.data(), size);
+  if (!host.command.empty()) {
+    const Bytes setup = encode_message(host.setup);
+    const auto size = static_cast<uint32_t>(setup.size());
+    send_on_control(own.get(), &size, sizeof size);
+    send_on_control(own.get(), setup.data(), size);
+  }
   host.connection = std::move(own);
   host.pid = ::fork();
+  if (host.pid < 0)
+    throw Error("cannot start an agent: " + errno_text(errno) + "; raise `ulimit -u`");
   if (host.pid != 0) return;
+  if (host.command.empty()) become_agent(host.setup, std::move(other));
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   ::fcntl(other.get(), F_SETFL, 0);
   ::dup2(other.get(), STDIN_FILENO);
@@ -99,6 +110,29 @@ void Hosts::start(Host& host) const {
   ::dup2(errors_.second.get(), STDERR_FILENO);
   exec_words(host.command);
   print_notice(fmt::format("cannot start {}: {}", host.command[0], errno_text(errno)));
+  ::_exit(kFailedStatus);
+}
+
+// It never returns into the launcher's code, whose objects own files and folders.
+void Hosts::become_agent(const HostSetup& setup, net::Fd parent) const try {
+  ::prctl(PR_SET_NAME, "hemiola-agent");
+  for (const std::string& name : names_in("/proc/self/fd")) {
+    const int fd = std::stoi(name);
+    if (fd != parent.get() && ::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
+  }
+  send_on_control(parent.get(), kBridgeGreeting.data(), kBridgeGreeting.size());
+  const bool listens = !setup.listen.empty();
+  const AgentOptions agent{.token = setup.token,
+                           .name = setup.name,
+                           .command = node_command_of(options_),
+                           .is_built_in = options_.command.empty(),
+                           .slots = setup.slots,
+                           .address = listens ? net::Address::parse(setup.listen) : net::Address()};
+  ::_exit(run_child_agent(agent,
+                          listens ? net::Listener::open(setup.listen) : net::Listener::none(),
+                          std::move(parent)));
+} catch (const std::exception& error) {
+  print_notice(exception_text(error));
   ::_exit(kFailedStatus);
 }
 

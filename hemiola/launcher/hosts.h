@@ -5,6 +5,8 @@
 // The channel passes through ssh, because the hosts may be unable to connect to the launcher. The
 // *bridge*, `hemiola join -`, reads a HostSetup, starts the agent unless it is running, and copies
 // bytes. So the agent outlives both ssh and the launcher.
+//
+// In a local job or under a scheduler nothing may outlive the launcher, so it forks its agent.
 #pragma once
 
 #include <poll.h>
@@ -16,9 +18,6 @@
 
 namespace hemiola::fleet {
 
-// The bridge's first bytes, which a login script's may precede.
-inline constexpr std::string_view kBridgeGreeting = "\x01hemiola bridge\n";
-
 class Hosts {
  public:
   // Divides `nodes` among the hosts. `own_host` is the address at which the launcher listens.
@@ -29,7 +28,8 @@ class Hosts {
   Hosts& operator=(const Hosts&) = delete;
 
   void watch(std::vector<pollfd>& fds) const;
-  // Keeps a bridge running for each host, and gives their connections to `connector`.
+  // Keeps a bridge or an agent running for each host, and gives their connections to `connector`.
+  // Throws Error.
   void serve(net::Connector& connector, Instant now);
 
   // The host from which a connection with this address comes, or size().
@@ -37,6 +37,7 @@ class Hosts {
   size_t size() const { return hosts_.size(); }
   // What its name resolves to here; empty for an alias of ssh.
   const std::string& ip_of(size_t host) const { return hosts_[host].ip; }
+  bool is_child(size_t host) const { return host < size() && hosts_[host].command.empty(); }
   void on_attached(size_t host);
   void on_detached(size_t host, Instant now);
   // Its agent was refused, so it gets no other.
@@ -49,9 +50,9 @@ class Hosts {
  private:
   struct Host {
     HostSetup setup;
-    std::vector<std::string> command;
+    std::vector<std::string> command;  // empty if the agent is forked
     std::string ip;
-    pid_t pid = 0;       // of ssh or the bridge
+    pid_t pid = 0;       // of ssh, the bridge or the forked agent
     net::Fd connection;  // until the greeting has arrived
     std::string line;
     bool is_attached = false, is_wanted = true;
@@ -60,8 +61,10 @@ class Hosts {
   };
 
   void start(Host& host) const;
+  [[noreturn]] void become_agent(const HostSetup& setup, net::Fd parent) const;
   static void stop(Host& host);
 
+  const LaunchOptions& options_;
   std::vector<Host> hosts_;
   // The reader and the writer of ssh's standard error, which carries that of the hosts.
   const std::pair<net::Fd, net::Fd> errors_ = net::socket_pair();

@@ -49,12 +49,6 @@ bool JobPolicy::is_active(const ProcessState& p) const {
   return p.ending() == Ending::none && is_member(p) && (has_begun_ || !p.joins_later);
 }
 
-bool JobPolicy::needs_membership(std::span<const ProcessState> processes) const {
-  return !unresolved_.empty() || std::ranges::any_of(processes, [this](const ProcessState& p) {
-    return !is_active(p) || !p.report.advanced || p.suspended;
-  });
-}
-
 void JobPolicy::on_removed(uint32_t node) {
   nodes_[node].is_wanted = false;
   nodes_[node].restart_at.reset();
@@ -65,8 +59,8 @@ bool JobPolicy::awaits_restart(uint32_t node) const {
 }
 
 JobPolicy::Actions JobPolicy::update(std::span<const ProcessState> processes,
-                                     const std::optional<Membership>& stored, Instant now) {
-  membership_ = stored && stored->participants() > 0 ? stored : std::nullopt;
+                                     const Membership& stored, Instant now) {
+  membership_ = stored.participants() > 0 ? std::optional(stored) : std::nullopt;
   has_begun_ = has_begun_ || membership_;
   for (const ProcessState& p : processes) observe(p, now);
   for (const ProcessState& p : processes) {

@@ -64,11 +64,8 @@ class JobPolicy {
       : options_(options), blame_(options.nodes, history) {}
 
   // `processes` are those that run, and those that have ended or failed to start since the last
-  // call: at most one per node. `stored` was read after them, and is empty if it is unknown. It may
-  // be that of the last call unless needs_membership().
-  Actions update(std::span<const ProcessState> processes, const std::optional<Membership>& stored,
-                 Instant now);
-  bool needs_membership(std::span<const ProcessState> processes) const;
+  // call: at most one per node. `stored` has no members until the job has begun.
+  Actions update(std::span<const ProcessState> processes, const Membership& stored, Instant now);
 
   void on_signal(int signal) { signal_ = signal; }
   void on_second_signal() { kills_all_ = true; }

@@ -110,8 +110,7 @@ class ModelJob {
   void supervise() {
     std::vector<ProcessState> seen;
     for (const auto& [node, p] : processes_) tampering_.sight(seen.emplace_back(p));
-    if (policy_->needs_membership(seen)) last_read_ = membership_;
-    JobPolicy::Actions actions = policy_->update(seen, last_read_, now_);
+    JobPolicy::Actions actions = policy_->update(seen, membership_, now_);
     tampering_.actions(actions);
     std::erase_if(processes_, [](const auto& entry) { return !entry.second.running; });
     if (actions.stop_job && !members().empty()) end_job(kStoppedEarlyStatus);
@@ -308,7 +307,7 @@ class ModelJob {
   std::optional<JobPolicy> policy_;
   std::map<uint32_t, Process> processes_;
   std::map<uint32_t, Retry> retries_;
-  Membership membership_, last_read_;
+  Membership membership_;
   Instant now_, fate_at_;
   uint64_t counter_ = 0;
   int common_crashes_ = 0;  // in this attempt; a single one may be an accident
@@ -348,7 +347,7 @@ TEST(JobPolicy, A_member_that_does_not_exit_is_killed_after_the_patience_or_a_se
     FailureHistory history;
     JobPolicy policy({1, true, seconds(100), kHangLimit}, history);
     const auto kills_at = [&](double time) {
-      return !policy.update({&p, 1}, std::nullopt, Instant{} + seconds(time)).kill.empty();
+      return !policy.update({&p, 1}, {}, Instant{} + seconds(time)).kill.empty();
     };
     EXPECT_FALSE(kills_at(0) || kills_at(99));
     if (signalled) policy.on_second_signal();
@@ -362,7 +361,7 @@ TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets
   ProcessState processes[] = {{.report = {.joined = true, .advanced = true}, .running = true},
                               {.node = 1, .joins_later = true, .running = true}};
   const auto at = [&](double time) {
-    return policy.update(processes, std::nullopt, Instant{} + seconds(time));
+    return policy.update(processes, {}, Instant{} + seconds(time));
   };
   EXPECT_TRUE(at(0).kill.empty() && at(59).kill.empty());
   EXPECT_EQ(at(60).kill, std::vector{1u});
@@ -379,11 +378,11 @@ TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_
   const NodeReport threw{.advanced = true, .outcome = NodeOutcome{kNodeOnlyFailureStatus}};
   ProcessState processes[] = {{.report = threw, .running = true},
                               {.node = 1, .report = {.advanced = true}, .running = true}};
-  policy.update(processes, std::nullopt, Instant{});
+  policy.update(processes, {}, Instant{});
   processes[1] = {.node = 1, .report = threw};
-  policy.update(processes, std::nullopt, Instant{} + seconds(1));
+  policy.update(processes, {}, Instant{} + seconds(1));
   processes[0].running = false;
-  policy.update({processes, 1}, std::nullopt, Instant{} + seconds(2));
+  policy.update({processes, 1}, {}, Instant{} + seconds(2));
   EXPECT_EQ(policy.result().restart, JobPolicy::Result::Restart::no);
 }
 

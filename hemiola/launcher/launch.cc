@@ -1,13 +1,15 @@
-// hemiola::launch(): chooses the run, and lets the supervisor start its nodes.
+// hemiola::launch(): chooses the run, and lets the supervisor start its nodes. In a task of a
+// scheduler other than the first, it runs an agent instead.
 #include "hemiola/unstable/launch.h"
 
 #include <fmt/core.h>
 
+#include "hemiola/agent/agent.h"
 #include "hemiola/cluster/work/progress_log.h"
-#include "hemiola/control/external.h"
+#include "hemiola/control/secret.h"
+#include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
 #include "hemiola/launcher/fleet.h"
-#include "hemiola/launcher/local_machine.h"
 #include "hemiola/launcher/supervisor.h"
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/runtime/steps/state_note.h"
@@ -19,7 +21,7 @@ Config config_for_command(const std::vector<std::string>& command, Config config
   if (config.frontend || command.empty()) return config;
   if (config.name.empty()) config.name = job_name_of(command);
   std::vector<std::string> settings;  // later settings override earlier ones
-  for (const NamedSetting& setting : settings_from_environment(environment())) {
+  for (const NamedSetting& setting : runtime::settings_from_environment()) {
     settings.push_back(setting.key + "=" + setting.text);
   }
   config.settings.insert(config.settings.begin(), settings.begin(), settings.end());
@@ -32,16 +34,6 @@ void explain_thread_count(const std::vector<std::string>& command, runtime::Node
   setup.events->log(Level::warning,
                     "each node computes with one thread, so that the result does not depend on "
                     "the number of nodes; set OMP_NUM_THREADS to use more");
-}
-
-void check_settings_of_fleet(const EngineConfig& config) {
-  for (const char* key : {"cluster.rendezvous", "cluster.etcd", "cluster.membership_dir"}) {
-    if (config.text(key).empty()) continue;
-    throw Error(
-        fmt::format("`{}` is for external launchers; leave it out with --hosts and --listen, and "
-                    "add machines with `hemiola join ADDRESS`",
-                    key));
-  }
 }
 
 // The default is modest, because the rows of `exact` tables grow with it.
@@ -69,31 +61,77 @@ std::array<uint64_t, 4> progress_of_checkpoint(const Manifest& manifest) {
           manifest.progress_log->pass(), manifest.progress_log->done().size()};
 }
 
-std::unique_ptr<Machines> machines_for(const runtime::NodeSetup& setup,
-                                       const LaunchOptions& options) {
-  if (!options.has_fleet()) return std::make_unique<LocalMachine>(setup.engine(), options);
-  if (setup.flags.run_folder.empty())
+std::string token_for(const EngineConfig& config, const LaunchOptions& options) {
+  const std::string given = take_token(config.connections.secret_file);
+  return given.empty() && options.task ? token_in_home(environment()["HOME"]) : given;
+}
+
+int run_task(const EngineConfig& config, const LaunchOptions& options, const std::string& token) {
+  return fleet::run_dialling_agent({.token = token,
+                                    .name = host_name(),
+                                    .command = node_command_of(options),
+                                    .is_built_in = options.command.empty(),
+                                    .slots = options.own_nodes.value_or(1),
+                                    .patience = config.cluster.join_timeout,
+                                    .scheduler_job = options.task->job},
+                                   fleet::address_for_tasks(options), options.port);
+}
+
+// The other tasks would wait in vain, and then ask the scheduler for a retry.
+void dismiss_tasks(const EngineConfig& config, const LaunchOptions& options,
+                   const std::string& token, int exit_code) try {
+  net::Connector connector(token, fleet::kLauncherName,
+                           net::Listener::open(fleet::listening_address(options).text()));
+  std::list<net::Channel> channels;
+  const Instant end = steady_now() + config.cluster.join_timeout;
+  for (size_t dismissed = 0; dismissed + 1 < options.task->size && steady_now() < end;
+       ::usleep(10'000)) {
+    for (auto& result : connector.serve(steady_now())) {
+      if (!result.fd) continue;
+      channels.emplace_back(std::move(result), steady_now())
+          .send(fleet::encode_message(fleet::Dismissal{exit_code, "", true}));
+    }
+    for (net::Channel& channel : channels) channel.serve(steady_now());
+    dismissed += channels.remove_if([](const net::Channel& c) { return !c.error().empty(); });
+  }
+} catch (const Error&) {  // the caller has a more important one
+}
+
+std::optional<RunFolder> begin_run(runtime::NodeSetup& setup, const LaunchOptions& options,
+                                   const std::string& token) {
+  setup.leads_fleet = !options.is_local();
+  if (setup.leads_fleet && !setup.config.writes_files)
     throw Error("a job on several machines needs a folder; leave writes_files set");
-  runtime::link_checkpoints(setup.engine(), setup.flags);
-  return std::make_unique<fleet::Fleet>(setup.engine(), setup.flags, options,
-                                        progress_of_checkpoint);
+  if (setup.leads_fleet) warn_of_orphaned_nodes(setup);
+  std::optional<RunFolder> folder = runtime::choose_run(setup);
+  if (setup.continues_from_copy && token.empty())
+    throw Error(
+        "the machines of this run know only its token; set HEMIOLA_TOKEN, or use --token-file");
+  if (folder) runtime::announce_folder(setup);
+  if (setup.leads_fleet) runtime::link_checkpoints(setup.engine(), setup.flags);
+  return folder;
 }
 
 }  // namespace
 
 int launch(const Config& config, const LaunchOptions& options) {
   runtime::NodeSetup setup = runtime::setup_of(config_for_command(options.command, config));
-  if (!options.listen.empty()) make_room_for_joiners(setup.settings.config().cluster);
-  setup.leads_fleet = options.has_fleet();
-  if (setup.leads_fleet) {
-    check_settings_of_fleet(setup.engine());
-    warn_of_orphaned_nodes(setup);
+  const std::string token = token_for(setup.engine(), options);
+  if (options.task && options.task->rank > 0) return run_task(setup.engine(), options, token);
+  if (!options.task && !options.listen.empty())
+    make_room_for_joiners(setup.settings.config().cluster);
+  std::optional<RunFolder> folder;
+  std::optional<fleet::Fleet> machines;
+  try {
+    if (auto chosen = begin_run(setup, options, token)) folder.emplace(std::move(*chosen));
+    explain_thread_count(options.command, setup);
+    machines.emplace(setup.engine(), setup.flags, options,
+                     fleet::Fleet::Start{token, setup.continues_from_copy, progress_of_checkpoint});
+  } catch (const Error& error) {
+    if (options.task) dismiss_tasks(setup.engine(), options, token, exit_code(error.code()));
+    throw;
   }
-  check_connection_options(setup.engine(), false);
-  const std::optional<RunFolder> folder = runtime::choose_run(setup);
-  if (folder) runtime::announce_folder(setup);
-  explain_thread_count(options.command, setup);
-  return supervise(setup.engine(), setup.flags, *machines_for(setup, options), [&] {
+  return supervise(setup.engine(), setup.flags, *machines, [&] {
     EventStream silent({.quiet = true});
     return runtime::checkpoint_to_resume(setup, "", silent);
   });

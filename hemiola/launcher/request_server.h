@@ -8,26 +8,23 @@
 
 #include "hemiola/net/socket.h"
 
-namespace hemiola::net {
+namespace hemiola {
 
 class RequestServer {
  public:
   // Listens at the Unix socket `path`, and removes it on destruction. Throws Error.
-  explicit RequestServer(const std::string& path);
-  ~RequestServer();
-  RequestServer(const RequestServer&) = delete;
-  RequestServer& operator=(const RequestServer&) = delete;
+  explicit RequestServer(const std::string& path)
+      : listener_(net::Listener::open("unix:" + path)) {}
 
-  int fd() const { return listener_.get(); }  // readable when a request waits
+  int fd() const { return listener_.fd(); }  // readable when a request waits
   // Answers all pending requests. A client that sends nothing delays this by up to 2 s.
   void serve(const std::function<std::string(const std::string&)>& answer);
 
  private:
-  const std::string path_;
-  Fd listener_;
+  net::Listener listener_;
 };
 
 // Returns nullopt if nobody listens at `path`, and an empty string without an answer within 2 s.
 std::optional<std::string> send_request(const std::string& path, const std::string& request);
 
-}  // namespace hemiola::net
+}  // namespace hemiola

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <future>
 
-namespace hemiola::net {
+namespace hemiola {
 namespace {
 
 TEST(RequestServer, Each_request_is_answered_while_the_server_exists) {
@@ -31,4 +31,4 @@ TEST(RequestServer, Each_request_is_answered_while_the_server_exists) {
 }
 
 }  // namespace
-}  // namespace hemiola::net
+}  // namespace hemiola

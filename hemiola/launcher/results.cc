@@ -28,19 +28,13 @@ void render_report(const std::string& run) try {
 
 }  // namespace
 
-bool is_reserved(const std::string& name) {
-  const std::string first = name.substr(0, name.find('/'));
-  return first.starts_with('.') || first == "checkpoints" || first == "model" || first == "lock" ||
-         first == "launcher" || first == "job.toml" || first == "checkpoint-host" ||
-         first == record::kReportFile;
-}
-
 Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of)
     : run_(flags.run_folder),
       checkpoints_(checkpoint_folder(config, flags)),
       keep_(config.checkpoint.keep),
       damaged_{flags.resume.number + 1, flags.resume.last + 1},
       progress_of_(std::move(progress_of)) {
+  if (run_.empty()) return;
   IncomingFiles::clean(run_);
   IncomingFiles::clean(checkpoints_);
 }

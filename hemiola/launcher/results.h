@@ -13,18 +13,6 @@
 
 namespace hemiola::fleet {
 
-// The leader's files beside checkpoints and model, in the order in which they are sent.
-inline constexpr const char* kReportFiles[] = {"metrics.jsonl", "record.json", "summary.json"};
-// Where a machine gets the checkpoint to resume from: in the layout of a run, because a built-in
-// model also reads the model beside it.
-inline constexpr const char* kResumedCheckpoint = ".earlier/checkpoints/resumed";
-
-// Where it gets LaunchOptions::inputs.
-inline constexpr const char* kInputsFolder = ".inputs";
-
-// Whether a program's file may not have this path in the run's folder.
-bool is_reserved(const std::string& name);
-
 enum class Role : uint8_t { other, earlier_leader, leader };
 
 // How far a checkpoint is in training. It may throw Error.

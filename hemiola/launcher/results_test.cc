@@ -97,7 +97,7 @@ class Uploads : public testing::Test {
   const fs::path directory_ = fs::current_path();
   const test::TempFolder launcher_, machine_;
   const std::string run_ = launcher_.path("run");
-  Welcome welcome_{"0a1b2c3d", run_};
+  Welcome welcome_{"0a1b2c3d", run_, "", "mark"};
   const Results results_{
       {}, {.run_folder = run_}, [](const Manifest& m) { return std::array<uint64_t, 4>{m.clock}; }};
   Role role_ = Role::leader;

@@ -6,9 +6,7 @@
 
 #include <algorithm>
 
-#include "hemiola/agent/gateway.h"
-#include "hemiola/control/membership_server.h"
-#include "hemiola/control/node_process.h"
+#include "hemiola/agent/node_process.h"
 #include "hemiola/launcher/job_policy.h"
 
 namespace hemiola::fleet {
@@ -155,7 +153,7 @@ void Roster::on_outage_end(MachineId machine, Instant now) {
 void Roster::on_proposal(const Proposal& proposal, Instant now) {
   const Membership& next = proposal.membership;
   if (proposal.attempt != attempt_ || next.nodes() == 0 ||
-      !net::may_replace({proposal.after, next}, membership_))
+      proposal.after != membership_.generation || next.generation <= proposal.after)
     return;
   // A channel that keeps breaking must not hold up the job for ever.
   const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
@@ -293,8 +291,14 @@ void Roster::remove(MachineId machine) {
 Orders Roster::orders_for(MachineId machine) const {
   Orders orders{attempt_, membership_, leader_};
   for (const auto& [id, other] : machines_) orders.peers.push_back(other.peer);
+  orders.processes = process_orders_for(machine);
+  return orders;
+}
+
+std::vector<Orders::Process> Roster::process_orders_for(MachineId machine) const {
+  std::vector<Orders::Process> orders;
   for (const auto& [node, p] : processes_) {
-    if (p.machine == machine && !holds_starts_) orders.processes.push_back(p.orders);
+    if (p.machine == machine && !holds_starts_) orders.push_back(p.orders);
   }
   return orders;
 }
@@ -370,7 +374,8 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   common_.place.rendezvous = address_of_nodes(name, leader_);
   // Hemiola does not connect there, but readers of torchrun's variables expect all of them. The
   // port is below the ephemeral ones.
-  common_.environment["MASTER_ADDR"] = name.substr(name.rfind('@') + 1);
+  common_.environment["MASTER_ADDR"] =
+      common_.place.on_one_machine ? "127.0.0.1" : name.substr(name.rfind('@') + 1);
   common_.environment["MASTER_PORT"] = std::to_string(20000 + attempt % 10000);
 }
 
@@ -422,17 +427,19 @@ void Roster::start(StartupMessage startup) {
   }
   retired_.erase(places_.at(node));
   const Status& machine = status_of(places_.at(node).machine);
-  where.host = address_of_nodes(machine.name, machine.machine);
-  startup.environment["LOCAL_RANK"] = std::to_string(places_.at(node).local_rank);
-  startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(nodes_on(machine.machine));
+  where.address = address_of_nodes(machine.name, machine.machine);
   const ProcessState state{.node = node,
                            .instance = where.instance,
-                           .host = machine.name,
+                           .host = where.on_one_machine ? "" : machine.name,
                            .user_program = startup.user_program,
                            .joins_later = where.joins_later,
                            .precedes_job = where.precedes_job,
                            .running = true};
-  processes_[node] = {machine.machine, state, {where.instance, as_text(encode(startup))}};
+  processes_[node] = {machine.machine,
+                      state,
+                      {.instance = where.instance,
+                       .startup = as_text(encode(startup)),
+                       .slot = places_.at(node).local_rank}};
   if (node == 0 && machine.machine == leader_ && membership_.nodes() == 0)
     leading_instance_ = where.instance;
 }

@@ -40,11 +40,14 @@ class Roster {
   void on_heard(MachineId machine, Instant now);
   void on_proposal(const Proposal& proposal, Instant now);
   void refuse(MachineId machine, const std::string& problem);
+  // Its agent is known to have ended.
+  void remove(MachineId machine);
   void update(Instant now);
 
   bool has(MachineId machine) const { return machines_.contains(machine); }
   const Status& status_of(MachineId machine) const { return machines_.at(machine).status; }
   Orders orders_for(MachineId machine) const;
+  std::vector<Orders::Process> process_orders_for(MachineId machine) const;  // a part of those
   Role role_of(MachineId machine) const;
   std::vector<std::string> take_notices() { return std::exchange(notices_, {}); }
   // Of the machines that have left, or were refused. They are no longer in the roster.
@@ -55,23 +58,28 @@ class Roster {
   // No member is awaited after a restart, and no machine is tested or uploads for the next attempt.
   bool is_settled() const;
   uint32_t slots() const;
+  size_t machines() const { return usable_machines().size(); }
   // Whether a process of the saved attempt has been found, which is then taken over.
   bool can_take_over() const;
   // Gives all slots a node, and completes `common` accordingly. Deferred machines are left for
   // take_added_nodes(), unless `min_nodes` needs them. REQUIRES: slots() > 0.
   void begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes, uint32_t min_nodes = 1);
   const StartupMessage& common_startup() const { return common_; }
+  uint32_t max_nodes() const { return max_nodes_; }
   const Membership& membership() const { return membership_; }
   MachineId leader() const { return leader_; }
   // While this is set, no process is started.
   void hold_starts(bool holds) { holds_starts_ = holds; }
 
-  // These are as in Machines. start() throws Error if there is no machine for the node.
+  // Throws Error if there is no machine for the node.
   void start(StartupMessage startup);
+  // At most one per node. One that has ended is listed until forget().
   std::vector<ProcessState> processes() const;
   void forget(uint32_t node);
+  // The user has taken this node out of the job, so its machine gets no other in its place.
   void retire(uint32_t node);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
+  // The nodes of the machines that have come and gone since the last call.
   std::vector<uint32_t> take_added_nodes() { return place_nodes(usable_machines(), max_nodes_); }
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
 
@@ -132,7 +140,6 @@ class Roster {
   void admit_if_tested(Machine& machine);
   void count_fault(const Process& process);
   void release_nodes(MachineId machine);
-  void remove(MachineId machine);
 
   const Duration silence_limit_;
   Instant now_;

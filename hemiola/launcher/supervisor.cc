@@ -12,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "hemiola/agent/node_process.h"
+#include "hemiola/control/private_folder.h"
 #include "hemiola/control/run_identity.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/launcher/control_socket.h"
@@ -23,19 +25,17 @@
 namespace hemiola {
 namespace {
 
-constexpr Duration kExternalStoreInterval = seconds(1);
-
 // What all attempts at a job share.
 struct SupervisedJob {
   const EventListener listener;
-  Machines& machines;
+  fleet::Fleet& fleet;
   InterceptedSignals signals = {};
   FailureHistory history = {};
   std::map<uint32_t, uint32_t> starts = {};  // by node
 
   // Returns true at the first signal.
   bool wait(int other_fd = -1) {
-    machines.wait({{signals.fd(), POLLIN, 0}, {other_fd, POLLIN, 0}});
+    fleet.wait({{signals.fd(), POLLIN, 0}, {other_fd, POLLIN, 0}});
     if (!signals.update()) return false;
     std::fputs(
         "\nhemiola: shutting down gracefully and saving progress; send a second signal to stop "
@@ -52,8 +52,8 @@ class Supervisor {
   Supervisor(const EngineConfig& config, const Flags& flags, SupervisedJob& job)
       : config_(config),
         job_(job),
-        machines_(job.machines),
-        first_nodes_(machines_.begin(flags)),
+        roster_(job.fleet.roster()),
+        first_nodes_(job.fleet.begin(flags)),
         policy_({first_nodes_, config.survives(), config.cluster.patience,
                  config.cluster.hang_limit, config.cluster.survives_failures},
                 job.history) {
@@ -63,7 +63,7 @@ class Supervisor {
   }
 
   JobPolicy::Result run() {
-    for (const ProcessState& p : machines_.processes()) {
+    for (const ProcessState& p : roster_.processes()) {
       processes_.insert(p.node);
       ++job_.starts[p.node];
     }
@@ -71,9 +71,9 @@ class Supervisor {
       for (uint32_t n = 0; n < first_nodes_; ++n) start_node(n, false);
     }
     while (!processes_.empty() || !failed_starts_.empty() || !policy_.is_ending()) handle_events();
-    while (machines_.is_collecting() && !job_.signals.has_second()) job_.wait();
+    while (roster_.is_collecting() && !job_.signals.has_second()) job_.wait();
     JobPolicy::Result result = policy_.result();
-    machines_.end(result);
+    job_.fleet.end(result);
     if (job_.signals.first() == 0) return result;
     std::fputs("hemiola: interrupted; all nodes have ended\n", stderr);
     return {result.exit_code, result.failures};
@@ -90,7 +90,7 @@ class Supervisor {
   // The policy sees a failure like any other end.
   void start_node(uint32_t node, bool later) {
     try {
-      machines_.start(
+      job_.fleet.start(
           {.self = NodeId{node}, .joins_later = later, .precedes_job = !policy_.has_begun()},
           job_.starts[node]++);
       processes_.insert(node);
@@ -101,30 +101,28 @@ class Supervisor {
     }
   }
 
+  void request(uint32_t node, NodeProcess::Request request) {
+    roster_.orders_for_node(node).request = static_cast<char>(request);
+  }
+
   void consult_policy() {
     std::vector<ProcessState> states;
     for (auto& [node, state] : std::exchange(failed_starts_, {})) states.push_back(state);
-    for (const ProcessState& state : machines_.processes()) states.push_back(state);
-    const bool may_read = !config_.has_external_store() || steady_now() >= next_store_read_ ||
-                          !std::ranges::all_of(states, &ProcessState::running);
-    if (may_read && policy_.needs_membership(states)) {
-      membership_ = machines_.membership();
-      next_store_read_ = steady_now() + kExternalStoreInterval;
-    }
-    const JobPolicy::Actions actions = policy_.update(states, membership_, steady_now());
+    for (const ProcessState& state : roster_.processes()) states.push_back(state);
+    const JobPolicy::Actions actions = policy_.update(states, roster_.membership(), steady_now());
     for (const ProcessState& state : states) {
       if (!state.running) record_end(state);
     }
     for (const std::string& notice : actions.notices) print_notice(notice);
-    for (const uint32_t node : actions.kill) machines_.kill(node);
+    for (const uint32_t node : actions.kill) roster_.orders_for_node(node).kill = true;
     for (const uint32_t node : actions.start) start_node(node, true);
     for (const uint32_t node : processes_) {
-      if (actions.stop_job) machines_.request(node, NodeProcess::Request::end_job);
+      if (actions.stop_job) request(node, NodeProcess::Request::end_job);
     }
   }
 
   void record_end(const ProcessState& p) {
-    if (processes_.erase(p.node)) machines_.forget(p.node);
+    if (processes_.erase(p.node)) roster_.forget(p.node);
     // A shell reports its command's signal in its exit code.
     const int signal = p.report.outcome ? p.signal : p.exit_code - 128;
     const bool was_killed = signal > 0 && signal < NSIG && !p.killed_by_supervisor;
@@ -141,15 +139,15 @@ class Supervisor {
   void handle_events() {
     if (job_.wait(control_socket_ ? control_socket_->fd() : -1)) {
       policy_.on_signal(job_.signals.first());
-      for (const uint32_t node : processes_) machines_.interrupt(node, job_.signals.first());
+      for (const uint32_t node : processes_)
+        roster_.orders_for_node(node).signal = job_.signals.first();
     }
     if (job_.signals.has_second()) policy_.on_second_signal();
-    for (const uint32_t node : machines_.take_removed_nodes()) policy_.on_removed(node);
+    for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);
     consult_policy();
-    for (const uint32_t node : machines_.take_removed_nodes())
-      policy_.on_removed(node);  // set aside
+    for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);  // set aside
     if (config_.survives() && policy_.has_begun() && !policy_.is_ending()) {
-      for (const uint32_t node : machines_.take_added_nodes()) add_node(node);
+      for (const uint32_t node : roster_.take_added_nodes()) add_node(node);
     }
     if (control_socket_)
       control_socket_->serve([this](const ControlRequest& r) { return on_request(r); });
@@ -171,7 +169,7 @@ class Supervisor {
   }
 
   ControlResponse add_nodes(uint32_t count) {
-    const uint32_t max_nodes = config_.max_nodes();
+    const uint32_t max_nodes = roster_.max_nodes();
     std::vector<uint32_t> free;
     for (uint32_t n = 0; n < max_nodes; ++n) {
       if (!processes_.contains(n) && !failed_starts_.contains(n)) free.push_back(n);
@@ -192,22 +190,22 @@ class Supervisor {
     return response;
   }
 
-  ControlResponse remove_nodes(const ControlRequest& request) {
+  ControlResponse remove_nodes(const ControlRequest& wanted) {
     if (!policy_.has_begun()) {
       return {false, "the nodes are still connecting; try again once the job is running\n"};
     }
     std::vector<uint32_t> staying;
-    for (uint32_t n = 0; n < config_.max_nodes(); ++n) {
+    for (uint32_t n = 0; n < roster_.max_nodes(); ++n) {
       if (processes_.contains(n) && !asked_to_leave_.contains(n)) staying.push_back(n);
     }
-    std::vector<uint32_t> leaving = request.nodes;
+    std::vector<uint32_t> leaving = wanted.nodes;
     for (const uint32_t n : leaving) {
       if (std::erase(staying, n) == 0 && !policy_.awaits_restart(n)) {
         return {false, fmt::format("node {} is not running, or is already leaving\n", n)};
       }
     }
     // If no nodes are named, those with the highest numbers leave.
-    for (uint32_t i = 0; request.nodes.empty() && i < request.count && !staying.empty(); ++i) {
+    for (uint32_t i = 0; wanted.nodes.empty() && i < wanted.count && !staying.empty(); ++i) {
       leaving.push_back(staying.back());
       staying.pop_back();
     }
@@ -221,8 +219,8 @@ class Supervisor {
     for (const uint32_t n : leaving) {
       asked_to_leave_.insert(n);
       policy_.on_removed(n);
-      machines_.retire(n);
-      if (processes_.contains(n)) machines_.request(n, NodeProcess::Request::leave);
+      roster_.retire(n);
+      if (processes_.contains(n)) request(n, NodeProcess::Request::leave);
       response.text += fmt::format("asked node {} to leave\n", n);
     }
     return response;
@@ -230,7 +228,7 @@ class Supervisor {
 
   const EngineConfig& config_;
   SupervisedJob& job_;
-  Machines& machines_;
+  fleet::Roster& roster_;
   const uint32_t first_nodes_;
   JobPolicy policy_;
   const PrivateFolder folder_;
@@ -239,8 +237,6 @@ class Supervisor {
   std::set<uint32_t> processes_;
   std::map<uint32_t, ProcessState> failed_starts_;
   std::set<uint32_t> asked_to_leave_;
-  std::optional<Membership> membership_;  // as last read
-  Instant next_store_read_;
   const Instant start_time_ = steady_now();
   std::vector<NodeEnd> ends_;
   bool has_notable_end_ = false;
@@ -273,10 +269,11 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
     }
   };
   for (bool is_restart = false;; is_restart = true) {
-    while (!job.machines.is_ready()) {
+    while (!job.fleet.is_ready()) {
       if (job.wait()) return kStoppedEarlyStatus;
     }
-    if (takes_newer_checkpoint() || is_restart) {  // a machine may have brought one
+    if (takes_newer_checkpoint() || is_restart ||  // a machine may have brought one
+        (!flags.resume && job.fleet.has_lost_earlier_nodes())) {
       print_notice(flags.resume ? "the job resumes from " + flags.resume.path
                                 : "the job starts from the beginning: there is no checkpoint yet");
     }
@@ -309,14 +306,14 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
 
 }  // namespace
 
-int supervise(const EngineConfig& config, const Flags& flags, Machines& machines,
+int supervise(const EngineConfig& config, const Flags& flags, fleet::Fleet& fleet,
               const FindCheckpoint& newest) try {
-  SupervisedJob job{supervisor_listener(flags), machines};
+  SupervisedJob job{supervisor_listener(flags), fleet};
   const int code = run_attempts(config, flags, job, newest);
-  machines.close(code);
+  fleet.close(code);
   return code;
 } catch (const std::exception& error) {
-  machines.close(exit_code(code_of(error)));
+  fleet.close(exit_code(code_of(error)));
   throw;
 }
 

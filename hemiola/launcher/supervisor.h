@@ -1,6 +1,6 @@
-// The supervisor starts one process per node, replaces lost ones, and makes sure that none outlives
-// the job. It is single-threaded and takes no part in training. It observes the processes and
-// carries out what job_policy.h decides.
+// The supervisor has the agents start one process per node, replaces lost ones, and makes sure that
+// none outlives the job. It is single-threaded and takes no part in training. It observes the
+// processes and carries out what job_policy.h decides.
 //
 // Nothing is restarted with cluster.on_loss=end. The first SIGINT, SIGTERM, SIGHUP or
 // SIGUSR1 asks the nodes to save their progress and shut down; a second one kills them.
@@ -10,7 +10,7 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
-#include "hemiola/launcher/machines.h"
+#include "hemiola/launcher/fleet.h"
 
 namespace hemiola {
 
@@ -21,7 +21,7 @@ using FindCheckpoint = std::function<ResumeFlags()>;
 // Runs the job, prints the reasons for a failure, and returns the exit code. It leaves no process,
 // socket or temporary folder behind, but the four signals above stay blocked. Throws Error.
 // REQUIRES: this process has no other thread.
-int supervise(const EngineConfig& config, const Flags& flags, Machines& machines,
+int supervise(const EngineConfig& config, const Flags& flags, fleet::Fleet& fleet,
               const FindCheckpoint& newest);
 
 }  // namespace hemiola

@@ -12,7 +12,6 @@
 
 #include "hemiola/control/node_outcome.h"
 #include "hemiola/control/supervisor_link.h"
-#include "hemiola/launcher/local_machine.h"
 #include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {
@@ -32,10 +31,11 @@ namespace {
   ::_exit(0);
 }();
 
-constexpr const char* kHelpers = R"(
+constexpr const char* kHelpers = R"sh(
   send() { cat "$1" >&$HEMIOLA_CONTROL_FD; }
   await() { until [ -e "$1" ]; do sleep 0.02; done; }
-)";
+  signal_launcher() { kill -TERM $(cut -d' ' -f4 /proc/$PPID/stat); }
+)sh";
 
 class Supervise : public testing::Test {
  protected:
@@ -48,10 +48,9 @@ class Supervise : public testing::Test {
     folder_.write("advanced", {kJoinedMessage, kAdvancedMessage});
     prepare("done", {.status = kDoneStatus});
     prepare("left", {.status = kLeftStatus});
-    // This script replaces the `hemiola` program. It runs no real membership store, so the
+    // This script replaces the `hemiola` program. Its nodes propose no membership, so the
     // supervisor sees a job that has not begun, until a node has advanced it.
-    options_.program = executable(
-        "hemiola", "[ $1 = node ] || exec sleep 1000; exec bash " + folder_.path("node"));
+    options_.program = executable("hemiola", "exec bash " + folder_.path("node"));
   }
   ~Supervise() override { ::sigprocmask(SIG_SETMASK, &signal_mask_, nullptr); }
 
@@ -78,7 +77,7 @@ class Supervise : public testing::Test {
 
   int run() {
     testing::internal::CaptureStderr();
-    LocalMachine machine(config_, options_);
+    fleet::Fleet machine(config_, flags_, options_, {});
     const int status = supervise(config_, flags_, machine, [] { return ResumeFlags{}; });
     printed_ = testing::internal::GetCapturedStderr();
     return status;
@@ -104,9 +103,9 @@ TEST_F(Supervise, Built_in_nodes_that_report_nothing_are_judged_by_their_exit_st
 }
 
 TEST_F(Supervise, A_reported_failure_decides_the_result_and_is_printed_once) {
-  prepare("failed", {kRetryStatus, ErrorCode::unavailable, "etcd is down"});
+  prepare("failed", {kRetryStatus, ErrorCode::unavailable, "the disk is gone"});
   EXPECT_EQ(run_built_in("send failed; exit 1"), kRetryStatus);
-  EXPECT_EQ(printed_, "hemiola: etcd is down\n");
+  EXPECT_EQ(printed_, "hemiola: the disk is gone\n");
   EXPECT_EQ(run_program("send failed; exit 0"), kRetryStatus);
 }
 
@@ -212,7 +211,7 @@ TEST_F(Supervise, The_children_of_a_script_end_with_it) {
 }
 
 TEST_F(Supervise, A_signal_is_forwarded_to_a_program_that_has_not_joined_the_job) {
-  EXPECT_EQ(run_program("[ $RANK = 1 ] && kill -TERM $PPID; sleep 1000"), 128 + SIGTERM);
+  EXPECT_EQ(run_program("[ $RANK = 1 ] && signal_launcher; sleep 1000"), 128 + SIGTERM);
 }
 
 TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_job) {
@@ -221,7 +220,7 @@ TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_j
   EXPECT_EQ(run_program(R"(
     size=$(dd bs=4 count=1 status=none <&$HEMIOLA_CONTROL_FD | od -An -tu4)
     dd bs=1 count=$((size)) status=none of=startup <&$HEMIOLA_CONTROL_FD
-    send joined; kill -TERM $PPID
+    send joined; signal_launcher
     dd bs=1 count=1 status=none of=request <&$HEMIOLA_CONTROL_FD
     send stopped)"),
             kStoppedEarlyStatus);

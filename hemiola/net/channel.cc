@@ -10,11 +10,12 @@ constexpr int kChannelUnsentBytes = 64 << 10;
 
 }  // namespace
 
-Channel::Channel(Connector::Result connection, Instant now)
+Channel::Channel(Connector::Result connection, Instant now, bool has_silence_limit)
     : fd_(std::move(connection.fd)),
       link_(fd_.get(), NodeId{connection.dialled}, NodeId{!connection.dialled},
             kMaxChannelMessageBytes,
             std::make_unique<TlsSession>(connection.dialled, connection.key)),
+      has_silence_limit_(has_silence_limit),
       last_heard_(now) {
   configure_connection(fd_.get(), static_cast<int>(kSilenceLimit.seconds() * 1e3));
   limit_unsent_bytes(fd_.get(), kChannelUnsentBytes);
@@ -36,7 +37,7 @@ std::vector<Bytes> Channel::serve(Instant now) {
     last_heard_ = now;
     if (!envelope.body.empty()) messages.push_back(std::move(envelope.body));
   });
-  if (now - last_heard_ >= kSilenceLimit) fail("no answer");
+  if (has_silence_limit_ && now - last_heard_ >= kSilenceLimit) fail("no answer");
   if (now >= next_heartbeat_) {
     next_heartbeat_ = now + kHeartbeat;
     link_.add(Kind{}, Generation{}, {});

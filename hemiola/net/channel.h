@@ -15,7 +15,8 @@ class Channel {
  public:
   static constexpr Duration kHeartbeat = milliseconds(500), kSilenceLimit = seconds(15);
 
-  Channel(Connector::Result connection, Instant now);
+  // The channel between a process and its child needs no silence limit, and must outlast Ctrl-Z.
+  Channel(Connector::Result connection, Instant now, bool has_silence_limit = true);
 
   // REQUIRES: the message is not empty.
   void send(const Bytes& message);
@@ -33,6 +34,7 @@ class Channel {
  private:
   Fd fd_;
   Link link_;
+  const bool has_silence_limit_;
   Instant last_heard_, next_heartbeat_;
 };
 

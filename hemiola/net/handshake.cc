@@ -106,9 +106,7 @@ std::string Handshake::refusal_text(Refusal refusal, const Block& theirs, bool b
       return prefix + fmt::format("it expects {} nodes in the job, but this node expects {}",
                                   theirs.nodes, mine_.nodes);
     case Refusal::secret:
-      return prefix +
-             "the two have different secrets; run all nodes as the same user with the same /tmp, "
-             "or give every node the same `cluster.secret_file`";
+      return prefix + "the two have different secrets";
     case Refusal::rank:
       return prefix + fmt::format(
                           "the node numbers do not match (it is node {} and expects node {}, but "

@@ -39,8 +39,7 @@ class SignalTimes {
 class LeaveRequests {
  public:
   enum class StartedBy : uint8_t {
-    // Also covers external launchers. A signal asks this node to leave, and a second one ends the
-    // process at once.
+    // A signal asks this node to leave, and a second one ends the process at once.
     user,
     // SIGTERM asks this node to leave. The others ask to end the job; the terminal sends SIGINT to
     // all nodes. Killing the process after a second signal is left to the supervisor.

@@ -255,6 +255,7 @@ void Links::connected(Connection& connection) {
 void Links::take_socket_from_agent(Connection& connection) {
   auto passed = take_passed_socket(connection.fd.get());
   if (!passed) return;
+  if (passed->was_refused) connection.connect_error = ECONNREFUSED;
   if (!passed->fd)
     return fail(connection, "it is not running, or its machine is out of reach", true);
   const bool tls = wants_tls(passed->leaves_machine), dials = connection.handshake.dialled();

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -83,37 +84,6 @@ void Fd::reset() {
   fd_ = -1;
 }
 
-namespace {
-
-std::string host_of(const sockaddr_storage& address) {
-  char text[INET6_ADDRSTRLEN] = "";
-  if (address.ss_family == AF_INET) {
-    const auto& v4 = reinterpret_cast<const sockaddr_in&>(address);
-    ::inet_ntop(AF_INET, &v4.sin_addr, text, sizeof text);
-    return text;
-  }
-  const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);
-  ::inet_ntop(AF_INET6, &v6.sin6_addr, text, sizeof text);
-  return "[" + std::string(text) + "]";
-}
-
-}  // namespace
-
-// Connecting a datagram socket sends nothing, but it makes the kernel choose the interface.
-std::string own_host_towards(const std::string& host) {
-  Address peer;
-  peer.host = host;
-  peer.port = 9;
-  const SocketAddress to = resolve(peer).front();
-  const Fd fd(::socket(to.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  SocketAddress own;
-  if (!fd || ::connect(fd.get(), to.get(), to.size) != 0 ||
-      ::getsockname(fd.get(), own.get(), &own.size) != 0) {
-    throw Error("there is no route to " + host + ": " + errno_text(errno));
-  }
-  return host_of(own.storage);
-}
-
 Fd start_connect(const SocketAddress& to) {
   Fd fd(::socket(to.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!fd) return fd;
@@ -133,6 +103,17 @@ std::pair<Fd, Fd> socket_pair() {
   return {Fd(ends[0]), Fd(ends[1])};
 }
 
+std::pair<Fd, Fd> loopback_pair() {
+  Listener listener = Listener::open("tcp:127.0.0.1:0");
+  Fd dialled = start_connect(resolve(Address::parse(listener.address())).front());
+  pollfd arrival{listener.fd(), POLLIN, 0};
+  if (dialled) ::poll(&arrival, 1, 1000);
+  SocketAddress from;
+  Fd accepted = listener.accept(from);
+  if (!accepted) throw Error("cannot connect two sockets: " + errno_text(errno));
+  return {std::move(dialled), std::move(accepted)};
+}
+
 void pass_socket(int over, const PassedSocket& socket) {
   PassingMessage message{socket.leaves_machine};
   cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
@@ -141,6 +122,7 @@ void pass_socket(int over, const PassedSocket& socket) {
   rights->cmsg_type = SCM_RIGHTS;
   const int fd = socket.fd.get();
   std::memcpy(CMSG_DATA(rights), &fd, sizeof fd);
+  if (!socket.fd) message.header.msg_controllen = 0;
   ::sendmsg(over, &message.header, MSG_NOSIGNAL);
 }
 
@@ -152,7 +134,8 @@ std::optional<PassedSocket> take_passed_socket(int over) {
   if (const cmsghdr* rights = got == 1 ? CMSG_FIRSTHDR(&message.header) : nullptr) {
     std::memcpy(&fd, CMSG_DATA(rights), sizeof fd);
   }
-  return PassedSocket{Fd(fd), message.byte != 0};
+  return PassedSocket{Fd(fd), message.byte != 0,
+                      got == 1 && !(message.header.msg_flags & MSG_CTRUNC) && fd < 0};
 }
 
 void configure_connection(int fd, int silence_ms) {

@@ -31,21 +31,21 @@ class Fd {
   int fd_ = -1;
 };
 
-// The numeric address of the interface through which this machine reaches `host`. Sends no packet.
-// Throws Error if there is no route.
-std::string own_host_towards(const std::string& host);
-
 // Does not block. Returns an empty Fd and sets errno on an immediate failure.
 Fd start_connect(const SocketAddress& to);
 
 // Two connected Unix sockets that do not block. Throws Error.
 std::pair<Fd, Fd> socket_pair();
+// Likewise with TCP on the loopback interface.
+std::pair<Fd, Fd> loopback_pair();
 
 // A connection that one process passes to another over a Unix socket.
 struct PassedSocket {
   Fd fd;
   bool leaves_machine = false;  // directly, or through a relay
+  bool was_refused = false;     // in the result of take_passed_socket()
 };
+// With an empty Fd, this says that nothing listens where the connection was to lead.
 void pass_socket(int over, const PassedSocket& socket);
 // Returns nullopt if nothing has arrived yet, and an empty Fd if nothing will.
 std::optional<PassedSocket> take_passed_socket(int over);

@@ -221,13 +221,13 @@ void RunFolder::write_id_and_share(const std::string& run_id) {
   lock(lock_, F_OFD_SETLK, F_RDLCK);
 }
 
-RunFolder RunFolder::next(const std::string& runs) {
+RunFolder RunFolder::next(const std::string& runs, const std::string& run_id) {
   std::error_code error;  // join() reports a failure
   fs::create_directories(runs, error);
   uint32_t number = newest_in(runs) + 1;
   // Creating a folder succeeds for only one process, even on a file system without locks.
   while (!error && !fs::create_directory(numbered(runs, number), error) && !error) ++number;
-  return join(numbered(runs, number), new_run_id());
+  return join(numbered(runs, number), run_id.empty() ? new_run_id() : run_id);
 }
 
 RunFolder RunFolder::begin(const std::string& folder) {

@@ -11,7 +11,6 @@
 
 #include "hemiola/engine_settings.h"
 #include "hemiola/events.h"
-#include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 
@@ -90,15 +89,12 @@ struct Frontend {
   // All of Hemiola's own settings, already parsed. The fields of Config from `name` to `settings`
   // are then not used.
   EngineSettings settings;
-  // Set if an external launcher has started this process; see find_place() in launch.h.
-  std::optional<LaunchPlace> place = {};
   uint32_t epochs = 0;  // planned epochs, for log output and reserving disk space; 0: unknown
   // Throws Error if the job must not start from this checkpoint or saved model.
   std::function<void(const Manifest&)> check_resume = {};
   // Called before any node trains, in the one process that has chosen the run's folder: the
-  // supervisor, the simulator, or else node 0. `resumes` says whether the run starts from a
-  // checkpoint or saved model. Node 0 does not call it if EngineSettings::has_external_store(),
-  // because the job may then be running already.
+  // launcher, the simulator, or a node that is alone. `resumes` says whether the run starts from a
+  // checkpoint or saved model.
   std::function<void(const std::string& folder, bool resumes)> on_folder = {};
 };
 

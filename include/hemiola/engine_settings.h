@@ -78,8 +78,6 @@ class EngineSettings {
   uint32_t workers() const;    // threads on each node
   uint32_t max_nodes() const;  // at any time, including nodes that join later
   bool survives() const;       // the job continues when it loses nodes
-  // Whether the membership is stored in etcd or a shared folder.
-  bool has_external_store() const;
 
   // The following functions describe the scheme. REQUIRES: complete() has been called.
   std::string scheme() const;  // "ssp(3)"

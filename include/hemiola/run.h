@@ -249,29 +249,24 @@ class Run {
   std::unique_ptr<runtime::RealNode> node_;  // only in the Run of join()
 };
 
-// Joins the job that this process was started for, by the command `hemiola run`, srun, mpirun,
-// torchrun or Kubernetes. Without a launcher the process is a job of one node, which opens no
-// socket. It returns at once and connects in the background, so the program can read its data
-// meanwhile. Throws Error if the setting cluster.workers is above 1, for which run() is needed.
+// Joins the job that `hemiola run` has started this process for. Otherwise the process is a job of
+// one node, which opens no socket. It returns at once and connects in the background, so the
+// program can read its data meanwhile. Throws Error if the setting cluster.workers is above 1, for
+// which run() is needed, or if a scheduler has started several such processes by itself.
 Run join(const Config& config = {});
 
 // The argument of Program::prepare. Copies of its fields stay usable after that call.
 struct Preparation {
-  // The checkpoint from which the run resumes, if any. It is always empty if the membership is kept
-  // in etcd or a shared folder, because a node may then learn of the checkpoint only later.
-  std::string resumed_from;
+  std::string resumed_from;  // the checkpoint from which the run resumes, if any
   // Copies files between nodes. It is null in a one-node job and in simulate().
   std::shared_ptr<FileExchange> files;
   std::shared_ptr<EventStream> events;  // as Run::events()
   bool first_node = true;               // this is node 0, and the job has not begun without it
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // the memory that this node may use
-  std::string folder;           // the run's output folder; it may be empty if `resumed_from` is
-  // False if this process is known to join a job that has begun.
+  std::string folder;           // the run's output folder
+  // False if this process joins a job that has begun.
   bool precedes_job = true;
-  // False if the run may have resumed although `resumed_from` is empty. Besides the case above,
-  // that happens if an external launcher has restarted this process while the job was running.
-  bool knows_if_resumed = true;
 };
 
 // A training program in two phases, for run() and simulate().

@@ -31,7 +31,6 @@ NB_MODULE(_core, m) {
   hemiola::bind_lines(m);
   hemiola::bind_models(m);
   hemiola::bind_train(m);
-  hemiola::bind_launch(m);
   hemiola::bind_reports(m);
   hemiola::bind_run(m);
   hemiola::bind_saved_tables(m);

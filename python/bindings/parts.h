@@ -24,7 +24,6 @@ void bind_arrow(nb::module_& m);
 void bind_lines(nb::module_& m);
 void bind_models(nb::module_& m);
 void bind_train(nb::module_& m);
-void bind_launch(nb::module_& m);
 void bind_run(nb::module_& m);
 void bind_reports(nb::module_& m);
 void bind_saved_tables(nb::module_& m);

@@ -5,7 +5,9 @@
 
 #include <cstdio>
 
+#include "hemiola/control/work_notes.h"
 #include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/launch.h"
 #include "hemiola/unstable/storage/manifest.h"
 #include "python/bindings/worker.h"
 
@@ -290,6 +292,8 @@ void bind_run(nb::module_& m) {
   m.def("exit_code", [](const std::string& code) { return exit_code(error_code_named(code)); });
   m.def("override_exit_code", override_exit_code);
   m.def("has_supervisor", has_supervisor);
+  m.def("describe_work", [](const std::string& detail) { WorkReporter(0).describe(detail); });
+  m.def("note_repeatable_work", [] { WorkReporter(0).set_in_collective(true); });
 }
 
 }  // namespace hemiola

@@ -54,10 +54,7 @@ class LinkMonitor {
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
                                             const LinkReport& own) const;
 
-  // Empty if the roll call's last choice had a quorum.
-  const std::string& why_no_quorum() const { return why_no_quorum_; }
-  // Returns why_no_quorum() if that is not empty. Otherwise it returns a similar message if the
-  // nodes that this node can reach are not a quorum, and an empty string if they are.
+  // Empty unless the roll call's last choice, or the nodes that this one reaches, lack a quorum.
   std::string why_cut_off(Instant now) const;
 
  private:

@@ -23,11 +23,10 @@ bool was_lost_by(const MemberLinks& links, NodeId member, LossCause cause) {
 // quorum. A node that crashes before it has connected leaves no closed connection as evidence. It
 // counts as ended if this node `has_state`, because it has not trained with this node and so holds
 // nothing that this node lacks.
-bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_state,
-                            bool trusts_closed_connection) {
+bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_state) {
   return was_lost_by(links, member, LossCause::replaced) ||
          (has_state && was_lost_by(links, member, LossCause::never_connected)) ||
-         (trusts_closed_connection && was_lost_by(links, member, LossCause::closed));
+         was_lost_by(links, member, LossCause::closed);
 }
 
 // Waiting for such a link is bounded: after ClusterOptions::connect_timeout it either works or
@@ -85,8 +84,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
 }
 
 std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
-  const bool leader_stores_membership = options_.membership_storage == MembershipStorage::leader;
-  Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};
+  Connectivity known{.self = options_.self};
   known.recent_rings = links_.recent_rings();
   known.reports[options_.self] = own;
   for (size_t i = 0; i < membership_.participants(); ++i) {
@@ -99,11 +97,7 @@ std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_sta
       known.reports[peer] = report == links_.peer_reports().end() ? LinkReport{} : report->second;
       continue;
     }
-    // Without a membership store, a node exits when it no longer hears the leader. If the peer has
-    // reported that, its closed connection may mean that the leader is cut off, so the peer still
-    // counts towards the quorum.
-    const bool gave_up = leader_stores_membership && link.outbound == Reception::failed;
-    if (is_known_to_have_ended(links_, peer, has_state, !gave_up)) known.ended.insert(peer);
+    if (is_known_to_have_ended(links_, peer, has_state)) known.ended.insert(peer);
   }
   return known;
 }
@@ -132,8 +126,7 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& 
     return !was_lost_by(links_, m.node, LossCause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
-  const bool others_could_propose = options_.membership_storage == MembershipStorage::store;
-  if (others_could_propose && survivors.has_quorum()) {
+  if (survivors.has_quorum()) {
     Duration wait;
     if (survivors.waiting_may_save_rows) wait = wait + kWaitBeforeLosingRows;
     if (2 * survivors.staying < not_replaced) wait = wait + kWaitForOtherSide;
@@ -155,7 +148,7 @@ bool is_in_minority(const Membership& membership, const MemberLinks& links, cons
   for (size_t i = 0; i < membership.participants(); ++i) {
     const NodeId node = membership.participant(i).node;
     if (state_in(own, node).worst() == Reception::failed) unreachable.insert(node);
-    if (is_known_to_have_ended(links, node, true, true)) ended.insert(node);
+    if (is_known_to_have_ended(links, node, true)) ended.insert(node);
   }
   return !count_survivors(membership, unreachable, ended).has_quorum();
 }

@@ -21,7 +21,7 @@
 //    they can propose first.
 //  - A caller without the model waits 3 s too, or it might remove the model's only holder.
 //
-// The waiting times of the last three rules add up, and apply only with a membership store.
+// The waiting times of the last three rules add up.
 #pragma once
 
 #include <optional>

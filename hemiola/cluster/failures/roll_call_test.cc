@@ -11,7 +11,6 @@ class RollCallTest : public testing::Test {
   using Cause = MemberLinks::Cause;
 
   RollCallTest() {
-    options_.membership_storage = MembershipStorage::store;
     for (uint32_t n = 0; n < 4; ++n)
       membership_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
   }
@@ -129,12 +128,6 @@ TEST_F(RollCallTest, A_minority_waits_longer_than_the_majority_also_when_rows_wo
   EXPECT_EQ(result(seconds(10)), "undecided");
   EXPECT_EQ(result(seconds(2)), "undecided");
   EXPECT_EQ(result(seconds(1)), "without 1 2 3");
-}
-
-TEST_F(RollCallTest, Without_a_store_a_leader_has_no_quorum_if_the_others_lost_it_and_then_ended) {
-  options_.membership_storage = MembershipStorage::leader;
-  for (const uint32_t node : {1, 2, 3}) answer(node, {0}), lose(node, Cause::closed);
-  EXPECT_EQ(result(), "no quorum");
 }
 
 }  // namespace

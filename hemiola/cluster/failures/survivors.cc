@@ -130,7 +130,6 @@ class CoverSearch {
     const auto& [worst, its_peers] = *std::ranges::max_element(
         failed_peers, {}, [](const auto& at) { return at.second.size(); });
     for (NodeSet next : {NodeSet{worst}, its_peers}) {
-      if (known_.self_must_stay && next.contains(known_.self)) continue;
       next.insert(removed.begin(), removed.end());
       search(next);
     }

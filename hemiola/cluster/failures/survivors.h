@@ -35,7 +35,6 @@ struct Connectivity {
   std::map<NodeId, LinkReport> reports;
   // Nodes that are known to have exited. If unreachable, they do not count towards the quorum.
   std::set<NodeId> ended;
-  bool self_must_stay = false;  // `self` hosts the service that stores the membership
   // The members with which `self` last began to train, and those of each later membership. After a
   // change of the membership, backups move to the new neighbours even before training resumes, so a
   // row's two copies may be on neighbours in any of these lists.

@@ -48,9 +48,6 @@ TEST(Survivors, The_newer_member_of_a_single_failed_link_is_removed) {
 TEST(Survivors, Only_the_node_with_several_failed_links_is_removed_even_if_it_is_deciding) {
   EXPECT_EQ(removed(4, {{1, 2}, {1, 3}}), "1");
   EXPECT_EQ(removed(4, {{0, 2}, {0, 3}}), "0");
-  Connectivity known = seen_by_node_0(4, {{0, 2}, {0, 3}});
-  known.self_must_stay = true;
-  EXPECT_EQ(removed(4, known), "23");
 }
 
 TEST(Survivors, A_node_and_the_holder_of_its_backups_are_not_both_removed_if_others_can_be) {

@@ -108,21 +108,16 @@ void MembershipPlanner::propose_rebalancing(Instant now, Outbox& out) {
 void MembershipPlanner::submit(Membership next, Instant now, Outbox& out) {
   proposed_at_ = now;
   if (options_.sabotage == ClusterSabotage::leaves_at_once) next.leaving.clear();
-  if (options_.membership_storage == MembershipStorage::store) {
+  if (options_.survives_failures) {
     out.proposals.push_back({membership_.generation, next});
     return;
   }
   const Bytes body = encode_membership(next);
-  for (size_t i = 0; i < next.participants(); ++i)
-    out.send(next.participant(i).node, Kind::membership, body);
-  for (size_t i = 0; i < membership_.participants(); ++i) {
-    const NodeId node = membership_.participant(i).node;
-    if (!next.has(node)) out.send(node, Kind::membership, body);
-  }
+  for (const Member& m : next.members) out.send(m.node, Kind::membership, body);
 }
 
 bool MembershipPlanner::expire_proposal(Instant now) {
-  if (!proposed_at_ || options_.membership_storage != MembershipStorage::store) return false;
+  if (!proposed_at_ || !options_.survives_failures) return false;
   if (now - *proposed_at_ < kProposalTimeout) return false;
   proposed_at_.reset();
   return true;

@@ -31,8 +31,8 @@ void StoreMonitor::discount(Duration suspended, Instant now) {
   if (unreachable_since_) unreachable_since_ = std::min(now, *unreachable_since_ + suspended);
 }
 
-void StoreMonitor::on_membership_present(const std::string& run) {
-  seen_run_ = run;
+void StoreMonitor::on_membership_present() {
+  has_seen_membership_ = true;
   absent_since_.reset();
 }
 

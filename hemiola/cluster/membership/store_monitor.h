@@ -1,7 +1,7 @@
 // What one node knows about the condition of the membership store.
 //
-// The store may stop answering, lose the membership, or be taken over by another run with the same
-// name. Training continues in all three cases, but the node must know about them before it changes
+// The store may stop answering, lose the membership, or then get that of a job that has begun
+// again. Training continues in all three cases, but the node must know about them before it changes
 // the membership.
 #pragma once
 
@@ -22,10 +22,9 @@ class StoreMonitor {
   void discount(Duration suspended, Instant now);
 
   // Call these with the store's answers while this node is joining.
-  void on_membership_present(const std::string& run);
+  void on_membership_present();
   void on_membership_absent(Instant now);
-  bool has_seen_membership() const { return seen_run_.has_value(); }
-  const std::optional<std::string>& seen_run() const { return seen_run_; }
+  bool has_seen_membership() const { return has_seen_membership_; }
   // Running nodes write a lost membership back to the store. This returns true if none has done so
   // although the membership has been absent for 3 seconds.
   bool is_membership_gone(Instant now) const;
@@ -40,7 +39,7 @@ class StoreMonitor {
 
  private:
   std::optional<Instant> unreachable_since_;
-  std::optional<std::string> seen_run_;
+  bool has_seen_membership_ = false;
   std::optional<Instant> absent_since_;
   bool belongs_to_other_run_ = false;
   Generation last_restored_;

@@ -49,11 +49,7 @@ record::RunFacts facts_of(const EngineConfig& config, const Declarations& declar
     facts.tables.push_back(
         {table.spec.name, table.spec.sparse() ? 0 : table.spec.rows, table.length});
   }
-  // The etcd settings are left out, because people share reports and the address may contain a
-  // password.
-  for (const auto& [key, value] : config.values) {
-    if (!key.starts_with("cluster.etcd")) facts.settings[key] = value;
-  }
+  for (const auto& [key, value] : config.values) facts.settings[key] = value;
   for (const auto& [key, value] : description.settings) facts.settings[key] = value;
   for (const auto& [key, value] : facts.settings) {
     if (config.has_named(key)) facts.written_settings.push_back(key);

@@ -120,10 +120,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   for (const auto& worker : workers_) worker_declarations.push_back(&worker->declared);
   state_.emplace(config_, worker_declarations, self_, attachment_.large_bytes, attachment_.steps,
                  attachment_.host, attachment_.expected_roster);
-  // With an external membership store the job may already have begun. This node then learns which
-  // run it belongs to only when it joins.
-  const bool knows_run = driver_.simulated || !config_.has_external_store();
-  if (knows_run) enter_folder();
+  enter_folder();
   open_run(attachment_.joins_later);
   if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
   cluster.link_to(link_for_cluster());
@@ -141,7 +138,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   }
   if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
   // Create the report now, so that an unwritable folder is noticed before training.
-  if (knows_run) report();
+  report();
 }
 
 NodeLink Node::link_for_cluster() {
@@ -185,12 +182,6 @@ void Node::enter_folder() {
   Flags& flags = attachment_.flags;
   if (flags.run_id.empty() || driver_.simulated) return;
   folder_.emplace(RunFolder::join(flags.run_folder, flags.run_id));
-  if (folder_->path() != flags.run_folder && attachment_.sees_run_folder) {
-    setup_.events->log(
-        Level::warning,
-        fmt::format("another run on this machine is using {}, so this node writes to {}",
-                    flags.run_folder, folder_->path()));
-  }
   flags.run_folder = folder_->path();
   link_checkpoints(config_, flags);
   if (const auto& store = attachment_.sending_store) {
@@ -251,12 +242,8 @@ void Node::open_run(bool joins_later) {
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
   if (!std::exchange(has_had_membership_, true)) {
     joined_running_job_ = membership.begun;
-    if (!driver_.simulated &&
-        (join_run(config_, membership.run, attachment_.flags) || config_.has_external_store())) {
-      enter_folder();
+    if (!driver_.simulated && adopt_checkpoint(config_, membership.run, attachment_.flags))
       open_run(membership.begun);
-    }
-    if (attachment_.after_joining_run) attachment_.after_joining_run();
     if (resumed_) cluster.resume_from(resumed_->log());
   }
   if (const auto& store = attachment_.sending_store) store->set_leader(membership.participant(0));

@@ -51,8 +51,6 @@ class Node {
     bool joins_later = false;  // this node joins a job that has already begun
     // Sends files to the leader's machine; null if all nodes run on this one.
     std::shared_ptr<SendingStore> sending_store = nullptr;
-    bool sees_run_folder = true;  // this node can access the run's folder on node 0's machine
-    std::function<void()> after_joining_run = {};
     std::function<void()> before_summary = {};
     // Tables above their share of this are redistributed during training instead of before it.
     size_t large_bytes = TableOptions{}.large_bytes;

@@ -3,6 +3,10 @@
 #include <errno.h>
 #include <fmt/core.h>
 
+#include <sstream>
+
+#include "hemiola/unstable/launch.h"
+
 namespace hemiola::runtime {
 namespace {
 
@@ -21,6 +25,21 @@ void require_nodes_of_faults(const NodeSetup& setup) {
 }
 
 }  // namespace
+
+std::vector<NamedSetting> settings_from_environment() {
+  const std::string variable = "HEMIOLA_SETTINGS";
+  std::vector<NamedSetting> settings;
+  std::istringstream words(environment()[variable]);
+  for (std::string word; words >> word;) {
+    const size_t equals = word.find('=');
+    if (equals == std::string::npos) {
+      throw Error("`" + word + "` in " + variable +
+                  " is not a setting; write key=value, and separate settings with spaces");
+    }
+    settings.push_back({word.substr(0, equals), word.substr(equals + 1), variable});
+  }
+  return settings;
+}
 
 EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
   if (config.frontend) return config.frontend->settings;
@@ -50,7 +69,6 @@ EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>
 Flags flags_of(const Config& config) {
   const Output& output = config.output;
   return {.run_folder = config.folder,
-          .folder_is_explicit = !config.folder.empty(),
           .json = output.json,
           .quiet = output.quiet,
           .verbose = output.verbose,
@@ -78,9 +96,7 @@ uint32_t state_machines_of(const EngineConfig& config) { return config.sync.aver
 std::string shared_settings_text(const EngineConfig& config) {
   std::string text;
   for (const auto& [key, value] : config.values) {
-    const bool may_differ = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
-                            key == "cluster.memory_mb" || key == "cluster.membership_dir" ||
-                            key.starts_with("cluster.etcd_");
+    const bool may_differ = key == "cluster.secret_file" || key == "cluster.memory_mb";
     if (!may_differ) text += key + " = " + value + "\n";
   }
   return text;

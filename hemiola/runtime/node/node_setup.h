@@ -16,6 +16,8 @@ struct NodeSetup {
   Flags flags;
   std::shared_ptr<EventStream> events;
   bool leads_fleet = false;  // this is the launcher of a job on several machines
+  // The run continues from a machine's copy of it, and other machines may have a newer state.
+  bool continues_from_copy = false;
 
   const EngineConfig& engine() const { return settings.config(); }
   // How messages name an injected fault: by a frontend's option, or else by the field of Config.
@@ -24,6 +26,8 @@ struct NodeSetup {
   }
 };
 
+// Parses HEMIOLA_SETTINGS, which holds key=value pairs separated by spaces. Throws Error.
+std::vector<NamedSetting> settings_from_environment();
 // `from_launcher` overrides `config`, but a frontend's settings are final. Throws Error.
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});

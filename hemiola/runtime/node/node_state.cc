@@ -70,8 +70,7 @@ void NodeState::load_borrowed_replicas(const Resumed& resumed) {
 }
 
 void NodeState::preload(const Resumed& resumed) {
-  // With an external store, the job may turn out to start from something else.
-  if (!config_.has_external_store()) load_borrowed_replicas(resumed);
+  load_borrowed_replicas(resumed);
   if (!tables_ || !trains_tables()) return;
   restore_tables(resumed.checkpoint, *tables_);
   preloaded_checkpoint_ = resumed.checkpoint.path();

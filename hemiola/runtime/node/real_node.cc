@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/control/external.h"
 #include "hemiola/control/membership_store.h"
 #include "hemiola/control/run_identity.h"
+#include "hemiola/control/scheduler.h"
 #include "hemiola/control/supervisor_link.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/core/backup_ranks.h"
@@ -17,7 +17,6 @@
 #include "hemiola/core/random.h"
 #include "hemiola/net/forks.h"
 #include "hemiola/net/leave_requests.h"
-#include "hemiola/net/membership/external_store.h"
 #include "hemiola/net/memory_file.h"
 #include "hemiola/net/node.h"
 #include "hemiola/net/thread_pool.h"
@@ -53,37 +52,12 @@ void require_file_descriptors(const EngineConfig& config) {
                   needed));
 }
 
-// Returns nullptr if the leader stores the membership.
-std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
-                                                           const NodePlace& place) {
-  if (!place.store_socket.empty()) return net::membership_service_at(place.store_socket);
-  if (!config.has_external_store()) return nullptr;
-  const net::ExternalStorePlace external = external_store_place(config, place);
-  auto store = net::external_membership_store(external);
-  // A running job continues without its store, so a node that joins later may wait for it.
-  if (place.joins_later) return store;
-  if (const auto error = net::wait_for_store(external, config.cluster.join_timeout.seconds())) {
-    throw Error(*error, ErrorCode::unavailable);
-  }
-  return store;
-}
-
-std::string public_address(const NodePlace& place, const net::Listener& listener) {
-  if (place.listen.empty()) return "none";
-  if (!place.agent.empty()) return place.host;
-  if (place.host.empty()) return listener.address();
-  net::Address address = net::Address::parse(listener.address());
-  address.host = place.host;
-  return address.text();
-}
-
 // The boot id identifies a host better than its name, which containers change and rented machines
-// often share. Under an agent, `place.host` names that agent.
+// often share.
 FailureDomain failure_domain_of(const NodePlace& place) {
   std::string boot_id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot_id;
-  return {.host = hash_bytes(boot_id),
-          .machine = hash_bytes(place.agent.empty() ? host_name() : place.host)};
+  return {.host = hash_bytes(boot_id), .machine = hash_bytes(place.address)};
 }
 
 // About how many floats a new node receives. The size of sparse tables is not known yet.
@@ -103,7 +77,7 @@ uint64_t state_values_of(const Declarations& declared, uint32_t nodes) {
 RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
   supervisor_ = SupervisorLink::of_this_process();
   try {
-    supervisor_ ? read_startup_message(config) : find_place(config);
+    supervisor_ ? read_startup_message(config) : begin_alone(config);
     node_.emplace(setup_, place_.self, driver_for_node());
     for (size_t w = 0; supervisor_ && w < node_->workers().size(); ++w) {
       node_->workers()[w]->meter.work = WorkReporter(w, [this] { supervisor_->report_advance(); });
@@ -132,7 +106,8 @@ Node::Driver RealNode::driver_for_node() {
   const record::NodeRecorder::Options recording{
       .process = {.host = host_name(),
                   .cores = usable_cores(),
-                  .uses_network = !place_.agent.empty() || place_.listen.starts_with("tcp:")},
+                  .uses_network =
+                      spans_machines() || (!is_alone() && setup_.engine().connections.tcp)},
       .now = [this] { return driver_->now(); },
       .resources =
           [] {
@@ -163,53 +138,21 @@ void RealNode::read_startup_message(const Config& config) {
   if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
-void RealNode::find_place(const Config& config) {
-  // The launcher is examined first, because it provides the number of nodes, on which the valid
-  // combinations of settings depend.
-  std::optional<LaunchPlace> launched = config.frontend ? config.frontend->place : std::nullopt;
-  std::vector<NamedSetting> from_launcher;
-  if (!config.frontend) {
-    from_launcher = settings_from_environment(environment());
-    const EngineSettings written = settings_of(config, from_launcher);
-    const EngineConfig& engine = written.config();
-    LaunchHints hints{.rendezvous = engine.connections.rendezvous,
-                      .max_nodes = engine.cluster.max_nodes};
-    if (engine.cluster.nodes > 1) hints.size = engine.cluster.nodes;
-    launched = hemiola::find_place(environment(), hints);
-  }
-  if (launched) {
-    from_launcher.push_back({"cluster.nodes", std::to_string(launched->size), "the launcher"});
-  }
-  setup_ = setup_of(config, from_launcher);
-  const EngineConfig& engine = setup_.engine();
-  check_connection_options(engine, launched.has_value());
-  if (!launched && engine.max_nodes() > 1) {
+void RealNode::begin_alone(const Config& config) {
+  if (!config.frontend) refuse_several_ranks(environment());
+  setup_ =
+      setup_of(config, config.frontend ? std::vector<NamedSetting>() : settings_from_environment());
+  if (const uint32_t nodes = setup_.engine().max_nodes(); nodes > 1) {
     throw Error(
         fmt::format("this job has {0} nodes, but no launcher has started it; run `hemiola "
                     "run -n {0} PROGRAM`, or call simulate()",
-                    engine.max_nodes()));
+                    nodes));
   }
-  if (!launched || (launched->rank == 0 && !launched->later)) {
-    // With an external store the job may already be running. This node then joins it, and the run
-    // that it chooses here is ignored.
-    const bool may_be_running = launched && engine.has_external_store();
-    try {
-      if (auto folder = choose_run(setup_); folder && !may_be_running) {
-        chosen_folder_.emplace(std::move(*folder));
-        announce_folder(setup_);
-      } else if (folder && has_run(folder->path())) {
-        reserved_folder_.emplace(std::move(*folder));
-      }
-      fetch_checkpoint(setup_, true);
-    } catch (const Error& error) {
-      if (!may_be_running) throw;
-      setup_.flags.refusal = error.what();
-      setup_.flags.refusal_code = error.code();
-    }
-  } else if (!launched->later) {
-    fetch_checkpoint(setup_, false);
+  if (auto folder = choose_run(setup_)) {
+    chosen_folder_.emplace(std::move(*folder));
+    announce_folder(setup_);
   }
-  if (launched) place_ = external_place(*launched, engine, *setup_.events);
+  fetch_checkpoint(setup_, true);
 }
 
 void RealNode::install_signal_handlers() {
@@ -228,13 +171,11 @@ void RealNode::connect() {
   const EngineConfig& config = setup_.engine();
   if (!is_alone() && !setup_.config.frontend) net::close_sockets_in_forks();
   net::Listener listener = is_alone() ? net::Listener::none() : net::Listener::open(place_.listen);
-  ClusterOptions cluster = cluster_options(config, place_.self, instance_of(place_));
-  cluster.address = public_address(place_, listener);
-  cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
+  ClusterOptions cluster = cluster_options(config, place_.self, place_.instance);
+  cluster.address = place_.address;
+  cluster.rendezvous = place_.rendezvous;
   cluster.domain = failure_domain_of(place_);
   cluster.job_summary = shared_settings_text(config);
-  const bool has_store = !place_.store_socket.empty() || config.has_external_store();
-  cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
   cluster.replacement_time = kShortestReplacementTime;
   cluster.loads_data_first = true;
   cluster.run = encode_run_identity(setup_.flags);
@@ -266,37 +207,30 @@ void RealNode::connect() {
       .agent = place_.agent,
       .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
   options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
-  membership_store_ = membership_store_for(config, place_);
-  if (membership_store_) {
+  if (config.survives()) {
+    membership_store_ = std::make_unique<MembershipStore>(place_.store_socket);
     options.propose = [this](Outbox::Proposal p) { membership_store_->propose(std::move(p)); };
   }
   driver_ = std::make_unique<net::Node>(
       std::move(options), std::move(listener), std::move(core), [this](WorkerPort& port) {
         const bool is_first = port.worker().value % setup_.engine().cluster.workers == 0;
-        if (is_first && !std::exchange(has_trained_, true)) on_first_training(port.worker());
+        if (is_first && !std::exchange(has_trained_, true)) on_first_training();
         node_->serve(port);
       });
   if (is_alone()) return;
 
   const CallRunner run_call = [this](Call& call) { driver_->call(call); };
   sending_store_ = std::make_shared<SendingStore>(run_call, place_.self, cluster.instance);
-  const bool may_join_late = place_.joins_later || config.has_external_store();
-  exchange_ =
-      std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(), may_join_late);
-  // With an external store this node has no folder yet, unless it resumes.
-  const bool has_folder = config.has_external_store() ? static_cast<bool>(setup_.flags.resume)
-                                                      : !setup_.flags.run_folder.empty();
-  if (place_.self.value == 0 && place_.precedes_job && has_folder) offer_.emplace(setup_.flags);
+  exchange_ = std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(),
+                                                 place_.joins_later);
+  if (spans_machines() && place_.self.value == 0 && place_.precedes_job)
+    offer_.emplace(setup_.flags);
 }
 
-void RealNode::on_first_training(WorkerId first_worker) {
+void RealNode::on_first_training() {
   {
     const std::lock_guard lock(mutex_);
     if (offer_) offer_->withdraw();
-  }
-  // The warning is delayed until now, so that a job that cannot start prints only its error.
-  if (!is_alone() && !supervisor_ && first_worker == WorkerId{0}) {
-    warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
   }
   const Faults& faults = setup_.flags.faults;
   if (faults.kill_after > 0 && faults.killed_node == place_.self.value && !place_.joins_later) {
@@ -359,12 +293,6 @@ void RealNode::run_loop() {
     warn_of_unreached_throw(setup_);
   }
   over = node_->outcome(std::move(over));
-  // Log why this node has left, because the program gets no exception that would say so.
-  if (job_finished(over) && over.left && !supervisor_)
-    setup_.events->log(Level::warning, over.reason);
-  if (membership_store_ && over.ok && !over.left) {
-    membership_store_->job_over(job_finished(over));
-  }
   membership_store_.reset();
   try {
     node_->conclude(over);
@@ -386,22 +314,20 @@ void RealNode::end(const JobOver& over) {
 // A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
 void RealNode::locate_run() {
   if (located_run_) return;
-  const bool asks = place_.precedes_job && place_.self.value > 0 && !place_.host.empty();
+  const bool asks = place_.precedes_job && place_.self.value > 0 && spans_machines();
   located_run_ =
       asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
            : RemoteRun{setup_.flags};
   const ResumeFlags& resume = located_run_->flags.resume;
-  if (asks && supervisor_ && !place_.joins_later && resume && !sees_checkpoint(resume))
+  if (asks && !place_.joins_later && resume && !sees_checkpoint(resume))
     throw Error("node 0 was lost before it had sent the checkpoint", ErrorCode::state_lost);
 }
 
 // On several machines, only the first membership says whose backups this node keeps. It forms as
-// soon as all nodes have connected. With an external store the job may be running already, and
-// would admit this node only when it is ready.
+// soon as all nodes have connected.
 Roster RealNode::expected_roster() {
   const EngineConfig& config = setup_.engine();
-  if (is_alone() || place_.host.empty() || place_.joins_later || config.has_external_store() ||
-      node_->declared().replication_factor() == 1)
+  if (!spans_machines() || place_.joins_later || node_->declared().replication_factor() == 1)
     return {};
   const auto members = cluster_->wait_for_members(ended_.get_token(), config.cluster.join_timeout);
   if (members.size() != config.cluster.nodes) return {};
@@ -418,9 +344,7 @@ void RealNode::on_ready(const std::exception* failure) {
     node_->attach(*core_, *cluster_,
                   {.flags = located_run_->flags,
                    .joins_later = place_.joins_later,
-                   .sending_store = place_.host.empty() ? nullptr : sending_store_,
-                   .sees_run_folder = located_run_->sees_folder,
-                   .after_joining_run = [this] { reserved_folder_.reset(); },
+                   .sending_store = spans_machines() ? sending_store_ : nullptr,
                    .before_summary = [this] { cluster_->reports_stragglers = false; },
                    .host = {std::bind_front(&net::ThreadPool::run,
                                             std::make_shared<net::ThreadPool>(usable_cores())),
@@ -464,23 +388,17 @@ Worker& RealNode::only_worker() {
 
 bool RealNode::prepare(const Program& program) {
   try {
-    // With an external store, a node may have to wait long for a peer, and may learn only when it
-    // joins which checkpoint the run resumes from. It therefore loads its data first.
-    const bool has_store = setup_.engine().has_external_store();
-    if (!has_store) locate_run();
+    locate_run();
     if (!program.prepare) return true;
-    const Flags& flags = has_store ? setup_.flags : located_run_->flags;
-    const bool precedes_job = is_alone() || place_.precedes_job;
-    const bool is_first_node = place_.self.value == 0 && precedes_job;
-    const Preparation preparation{has_store ? "" : flags.resume.path,
-                                  exchange_,
-                                  setup_.events,
-                                  is_first_node,
-                                  !is_alone() && place_.host.empty(),
-                                  memory_limit(setup_.engine()),
-                                  flags.run_folder,
-                                  precedes_job,
-                                  !has_store && (is_first_node || !flags.run_id.empty())};
+    const Flags& flags = located_run_->flags;
+    const Preparation preparation{.resumed_from = flags.resume.path,
+                                  .files = exchange_,
+                                  .events = setup_.events,
+                                  .first_node = place_.self.value == 0 && place_.precedes_job,
+                                  .on_one_machine = place_.on_one_machine,
+                                  .memory_bytes = memory_limit(setup_.engine()),
+                                  .folder = flags.run_folder,
+                                  .precedes_job = place_.precedes_job};
     const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
     if (is_alone()) work();
     if (!is_alone() && !run_unless_stopped(work, ended_.get_token())) return false;

@@ -1,7 +1,8 @@
-// Makes this process a node on real sockets: finds its launcher and its run, and drives a Node.
+// Makes this process a node on real sockets: drives a Node in the job of its agent, or in one
+// of its own.
 //
 // It connects at once, so that the others get its heartbeats while the program reads its data. A
-// process without a launcher is *alone*: it opens no socket, and starts its event loop only after
+// process without an agent is *alone*: it opens no socket, and starts its event loop only after
 // the program's declarations.
 #pragma once
 
@@ -19,11 +20,11 @@
 #include "hemiola/runtime/node/run_offer.h"
 
 namespace hemiola {
+class MembershipStore;
 class NodeFileExchange;
 class SupervisorLink;
 namespace net {
 class LeaveRequests;
-class MembershipStore;
 class Node;
 }  // namespace net
 }  // namespace hemiola
@@ -48,12 +49,11 @@ class RealNode {
 
  private:
   Node::Driver driver_for_node();
-  // The rank, addresses and settings come from an external launcher or from the supervisor.
-  void find_place(const Config& config);
+  void begin_alone(const Config& config);
   void read_startup_message(const Config& config);
   void install_signal_handlers();
   void connect();
-  void on_first_training(WorkerId first_worker);
+  void on_first_training();
   void serve_files();
   void start_loop();
   void run_loop();
@@ -66,7 +66,8 @@ class RealNode {
   void on_ready(const std::exception* failure);
   void refuse(const std::exception& error);
   void end(const JobOver& over);
-  bool is_alone() const { return place_.listen.empty(); }
+  bool is_alone() const { return !supervisor_; }
+  bool spans_machines() const { return !is_alone() && !place_.on_one_machine; }
 
   // In seconds.
   const double cpu_before_;
@@ -74,9 +75,6 @@ class RealNode {
   NodeSetup setup_;
   NodePlace place_;
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
-  // With an external store a node learns its run only when it joins. Until then it locks the run
-  // that it would resume, so that no other job does.
-  std::optional<RunFolder> reserved_folder_;
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
   std::optional<Node> node_;
@@ -84,8 +82,8 @@ class RealNode {
   // The driver owns these two.
   NodeCore* core_ = nullptr;
   WatchedCluster* cluster_ = nullptr;
-  // Null if the nodes store the membership.
-  std::unique_ptr<net::MembershipStore> membership_store_;
+  // Null unless the job survives failures.
+  std::unique_ptr<MembershipStore> membership_store_;
   std::shared_ptr<SendingStore> sending_store_;
   std::shared_ptr<NodeFileExchange> exchange_;
   // Only on node 0.

@@ -48,19 +48,50 @@ void require_same_checkpoint_folder(const NodeSetup& setup) {
       ErrorCode::incompatible);
 }
 
+bool is_machines_copy(const std::string& folder) {
+  return is_there(folder + "/lock") &&
+         fs::canonical(folder).parent_path().filename() == fs::path(kJoinedRuns).filename();
+}
+
+// The manifest comes last, so that the copy counts only when it is complete.
+void copy_checkpoint(const GoodCheckpoint& checkpoint, const std::string& folder) {
+  const fs::path from = checkpoint.path, to = folder / from.filename();
+  make_folders(to, disk());
+  for (const StoredFile& file : checkpoint.manifest.files())
+    fs::copy_file(from / file.name, to / file.name, fs::copy_options::overwrite_existing);
+  publish_file(to / kManifestFile, text_in(from / kManifestFile));
+}
+
+// The run gets a new folder, because an agent may still be using `copy`. It keeps its id, by which
+// the machines recognise it.
+RunFolder continue_from_copy(NodeSetup& setup, const std::string& copy, const std::string& runs) {
+  Flags& flags = setup.flags;
+  const auto id_of = [](const std::string& run) { return run_id_in(text_in(run + "/lock"), run); };
+  flags.run_id = id_of(copy);
+  for (const std::string& run : runs_in(runs)) {
+    if (flags.run_folder.empty() && id_of(run) == flags.run_id) flags.run_folder = run;
+  }
+  RunFolder folder = flags.run_folder.empty() ? RunFolder::next(runs, flags.run_id)
+                                              : RunFolder::join(flags.run_folder, flags.run_id);
+  flags.run_folder = folder.path();
+  const std::string own = checkpoint_folder(setup.engine(), flags);
+  if (!has_checkpoint_since(own, 0)) {
+    const auto newest = newest_good(copy + "/checkpoints", [](const std::string&) {});
+    if (newest) copy_checkpoint(*newest, own);
+  }
+  if (has_checkpoint_since(own, 0)) flags.resume = checkpoint_to_resume(setup, "", *setup.events);
+  setup.continues_from_copy = true;
+  return folder;
+}
+
 RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                     const std::string& runs) {
   Flags& flags = setup.flags;
+  if (setup.leads_fleet && resume && is_machines_copy(*resume))
+    return continue_from_copy(setup, *resume, runs);
   const bool has_folder = !flags.run_folder.empty();
   if (resume == kResumeIfAny) {
     const std::string run = has_folder ? flags.run_folder : resolve_run(runs, can_resume);
-    // If the run is still in progress, this node will join it, so it need not wait for the folder.
-    // The user sees this error only if the run's nodes fail before they admit this node. The folder
-    // is then free, so the error's code asks for a retry.
-    if (setup.settings.has_external_store() && is_alive(run)) {
-      throw Error("the run in " + run + " was still running when node 0 started",
-                  ErrorCode::unavailable);
-    }
     if (can_resume(run)) return begin_run(setup, "", runs);
     const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
@@ -195,20 +226,14 @@ void link_checkpoints(const EngineConfig& config, const Flags& flags) {
   fs::create_directory_symlink(target, link, ignored);
 }
 
-bool join_run(const EngineConfig& config, const std::string& text, Flags& flags) {
-  Flags received = flags;
-  if (!decode_run_identity(text, received))
+bool adopt_checkpoint(const EngineConfig& config, const std::string& identity, Flags& flags) {
+  Flags leaders;
+  if (!decode_run_identity(identity, leaders))
     throw Error("cannot decode the description of the run that the first node sent");
-  if (!received.refusal.empty()) throw Error(received.refusal, received.refusal_code);
-  // A launcher gives all nodes the same run id, but it does not know about a checkpoint that node 0
-  // has fetched.
-  if (received.run_id == flags.run_id && (flags.resume || !received.resume)) return false;
-  if (flags.folder_is_explicit) received.run_folder = flags.run_folder;
-  ResumeFlags& resume = received.resume;
-  if (resume.number > 0) {
-    resume.path = checkpoint_folder(config, received) + "/" + checkpoint_name(resume.number);
-  }
-  flags = received;
+  if (flags.resume || !leaders.resume) return false;
+  ResumeFlags& resume = flags.resume = leaders.resume;
+  if (resume.number > 0)
+    resume.path = checkpoint_folder(config, flags) + "/" + checkpoint_name(resume.number);
   return true;
 }
 

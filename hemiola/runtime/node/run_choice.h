@@ -1,5 +1,5 @@
-// Chooses a run's folder and the checkpoint from which it resumes. Hemiola's launcher decides, or
-// under an external launcher node 0. The others are told, so they need no common file system.
+// Chooses a run's folder and the checkpoint from which it resumes. The launcher decides, or a node
+// that is alone.
 #pragma once
 
 #include <optional>
@@ -16,7 +16,7 @@ namespace hemiola::runtime {
 // job writes no files. Throws Error.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint unless the run has a checkpoint already. The one node that
-// `decides` resumes from the result; the others learn its choice in join_run().
+// `decides` resumes from the result; the others learn its choice in adopt_checkpoint().
 void fetch_checkpoint(NodeSetup& setup, bool decides);
 // Calls Frontend::on_folder.
 void announce_folder(const NodeSetup& setup);
@@ -32,8 +32,8 @@ bool sees_checkpoint(const ResumeFlags& resume);
 // Links `checkpoints` in the run's folder to checkpoint.dir, if that is elsewhere.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
-// Updates `flags` from `text` (Membership::run). Returns false if they already described that run.
-// Throws Error if the run cannot begin.
-bool join_run(const EngineConfig& config, const std::string& text, Flags& flags);
+// The launcher does not know of a checkpoint that node 0 has fetched. Takes that from `identity`
+// (Membership::run), and returns whether there was one. Throws Error.
+bool adopt_checkpoint(const EngineConfig& config, const std::string& identity, Flags& flags);
 
 }  // namespace hemiola::runtime

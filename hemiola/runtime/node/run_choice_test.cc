@@ -15,38 +15,16 @@ namespace {
 
 namespace fs = std::filesystem;
 
-TEST(RunChoice, A_joining_node_adopts_the_folder_of_the_run_unless_it_was_given_its_own) {
+TEST(RunChoice, A_node_finds_the_checkpoint_of_node_0_in_its_own_folder) {
   const EngineSettings settings = settings_of({});
-  const EngineConfig& job = settings.config();
-  Flags first;
-  first.run_folder = "runs/a/7";
-  first.run_id = "0a1b2c3d";
-  first.resume = {"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3};
-  const std::string identity = encode_run_identity(first);
-  Flags flags;
-  EXPECT_TRUE(join_run(job, identity, flags));
-  EXPECT_EQ(flags.run_folder, "runs/a/7");
-  EXPECT_EQ(flags.resume.path, "runs/a/7/checkpoints/ckpt-000002");
-  EXPECT_EQ(flags.resume.planned_workers, 8U);
-  EXPECT_FALSE(join_run(job, identity, flags));
-  Flags own;
-  own.run_folder = "mine";
-  own.folder_is_explicit = true;
-  EXPECT_TRUE(join_run(job, identity, own));
-  EXPECT_EQ(own.run_folder, "mine");
+  const std::string identity = encode_run_identity(
+      {.run_folder = "runs/a/7", .resume = {"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3}});
+  Flags own{.run_folder = "mine"};
+  EXPECT_TRUE(adopt_checkpoint(settings.config(), identity, own));
   EXPECT_EQ(own.resume.path, "mine/checkpoints/ckpt-000002");
-  EXPECT_THROW(join_run(job, identity.substr(1), own), Error);
-}
-
-TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_reason) {
-  Flags first, flags;
-  first.refusal = "there is a run already";
-  try {
-    join_run(settings_of({}).config(), encode_run_identity(first), flags);
-    FAIL();
-  } catch (const Error& error) {
-    EXPECT_STREQ(error.what(), "there is a run already");
-  }
+  EXPECT_EQ(own.resume.planned_workers, 8U);
+  EXPECT_FALSE(adopt_checkpoint(settings.config(), identity, own));
+  EXPECT_THROW(adopt_checkpoint(settings.config(), identity.substr(1), own), Error);
 }
 
 class BeginRun : public testing::Test {

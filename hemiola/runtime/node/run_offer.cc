@@ -86,12 +86,11 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   RemoteRun run{flags};
   const std::string text = read_offer(transfer);
   if (text.empty()) return run;
-  join_run(config, text, run.flags);
+  adopt_checkpoint(config, text, run.flags);
   Flags offered;
   decode_run_identity(text, offered);
   // If the same offer can be read locally, this node shares the run folder with node 0.
   if (text_in(offered.run_folder + "/" + kOfferFile) == text) return run;
-  run.sees_folder = false;
   if (!offered.resume) return run;
   std::filesystem::create_directories(kDownloadsFolder);
   run.downloads = std::make_unique<PrivateFolder>(kDownloadsFolder);

@@ -1,4 +1,4 @@
-// Lets a node without node 0's file system learn its run and download the checkpoint to resume.
+// Lets a node without node 0's file system download the checkpoint to resume.
 #pragma once
 
 #include <memory>
@@ -6,8 +6,8 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
+#include "hemiola/control/private_folder.h"
 #include "hemiola/transfer/file_transfer.h"
-#include "hemiola/unstable/launch.h"
 
 namespace hemiola::runtime {
 
@@ -32,7 +32,6 @@ class RunOffer {
 struct RemoteRun {
   // The path of a downloaded checkpoint is that of the local copy.
   Flags flags;
-  bool sees_folder = true;  // this node can access node 0's folder of the run
   std::unique_ptr<PrivateFolder> downloads = nullptr;
 };
 // Asks the leader for its run, and downloads the checkpoint unless they share the folder. Once

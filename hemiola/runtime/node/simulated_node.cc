@@ -34,8 +34,6 @@ ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64
   options.address = "sim:" + std::to_string(self.value);
   options.rendezvous = "sim:0";
   options.on_silence = options.survives_failures ? OnSilence::remove : OnSilence::wait;
-  options.membership_storage =
-      options.survives_failures ? MembershipStorage::store : MembershipStorage::leader;
   return options;
 }
 

@@ -37,17 +37,11 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
 }
 
-// An external launcher does not tell a process that it is a replacement. But the leader sends a
-// member its membership before any heartbeat of that generation.
 void WatchedCluster::note_members(const Event& event) {
   const auto* changed = std::get_if<MembershipChanged>(std::get_if<Notice>(&event));
-  const auto* arrived = std::get_if<MessageArrived>(&event);
-  const bool is_late =
-      leader_stores_membership_ && arrived && arrived->envelope.kind == Kind::heartbeat &&
-      arrived->envelope.from == NodeId{0} && arrived->envelope.generation > Generation{0};
-  if (!changed && !is_late) return;
+  if (!changed) return;
   const std::lock_guard lock(members_mutex_);
-  members_ = changed ? changed->membership.members : std::vector<Member>{};
+  members_ = changed->membership.members;
   members_changed_.notify_all();
 }
 

@@ -24,13 +24,11 @@ class WatchedCluster final : public ClusterStateMachine {
                  const record::NodeRecorder& recorder)
       : ClusterStateMachine(options),
         heartbeat_(options.heartbeat),
-        leader_stores_membership_(options.membership_storage == MembershipStorage::leader),
         events_(events),
         recorder_(recorder) {}
 
   void on(Event& event, Instant now, Outbox& out) override;
-  // Blocks another thread until this node has a membership. Returns no members if it gives up, or
-  // if the job turns out to have begun without this process.
+  // Blocks another thread until this node has a membership. Returns no members if it gives up.
   std::vector<Member> wait_for_members(const std::stop_token& stop, Duration limit);
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
@@ -54,7 +52,6 @@ class WatchedCluster final : public ClusterStateMachine {
   void sample_waits(Instant now);
 
   const Duration heartbeat_;
-  const bool leader_stores_membership_;
   EventStream& events_;
   const record::NodeRecorder& recorder_;
   // In bytes. Each 8 MiB allow one more second of silence.

@@ -17,6 +17,29 @@ namespace hemiola {
 
 struct Config;
 
+// ---- Schedulers
+
+using Environment = std::map<std::string, std::string>;
+
+// A copy of this process's environment variables.
+Environment environment();
+
+// One of the processes that a scheduler has started with the same command.
+struct SchedulerTask {
+  std::string scheduler;  // its name, for messages
+  uint32_t rank = 0, size = 1;
+  std::string host = {};  // of rank 0; empty if the scheduler does not say
+  uint16_t port = 0;      // for the launcher; concurrent jobs rarely get the same
+  std::string job = {};   // tells such jobs apart
+  // The process is Slurm's batch script, which has the variables of rank 0, but no other ranks.
+  bool is_batch_script = false;
+};
+
+// Recognises Slurm, Open MPI, PMI (MPICH, Intel MPI), torchrun, Kubeflow and SkyPilot. Returns
+// nothing unless there are several tasks. Throws Error if variables are missing or malformed, or
+// contradict each other.
+std::optional<SchedulerTask> find_task(const Environment& environment);
+
 // ---- Supervising a job
 
 struct LaunchOptions {
@@ -28,17 +51,23 @@ struct LaunchOptions {
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
   std::string ssh = "ssh -o BatchMode=yes -o ConnectTimeout=10";
-  // The `hemiola` executable, for the subcommands below. A host without this path uses its PATH.
+  // The `hemiola` executable. With `hosts` or `listen`, `PROGRAM join - -- COMMAND...` must call
+  // join_launcher() with the address "-". A host without this path uses its PATH.
   std::string program;
   // PORT or HOST:PORT, at which further machines may join. Empty: none may.
   std::string listen;
-  bool starts_nodes = true;  // false: it only waits for those machines
-  uint16_t port = 0;         // at which each machine accepts the links of the others; 0: any
+  // How many nodes the launcher starts, or each task of a scheduler. By default, cluster.nodes.
+  std::optional<uint32_t> own_nodes;
+  // Rank 0 is the launcher, and the others run an agent. `listen` overrides the task's address.
+  std::optional<SchedulerTask> task;
+  uint16_t port = 0;  // at which each machine accepts the links of the others; 0: any
   // Settings' keys, each with a file that the first node gets a copy of. The copies appear in its
   // launcher_settings(), with kCopiedInput as their `where`.
   std::vector<std::pair<std::string, std::string>> inputs;
+  // The subcommand and settings with which another machine can repeat this launch.
+  std::vector<std::string> job_words;
 
-  bool has_fleet() const { return !hosts.empty() || !listen.empty(); }
+  bool is_local() const { return hosts.empty() && listen.empty() && !task; }
 };
 
 inline constexpr const char* kCopiedInput = "the launcher's copy";
@@ -61,12 +90,6 @@ struct JoinOptions {
 // Runs nodes of a launcher's job on this machine, with the `command`, `program` and `port` of
 // `launching`. Returns the exit code. Throws Error. REQUIRES: this process has no other thread.
 int join_launcher(const JoinOptions& options, const LaunchOptions& launching);
-
-// LaunchOptions::program must have two internal subcommands. `PROGRAM join - -- COMMAND...` calls
-// join_launcher() with the address "-".
-// `PROGRAM membership-store PATH` runs the membership store on the Unix socket PATH until it is
-// killed.
-[[noreturn]] void serve_membership_store(const std::string& path);
 
 // ---- Resizing a running job
 
@@ -94,55 +117,5 @@ std::optional<ControlResponse> ask_running_job(const std::string& folder,
 bool has_supervisor();
 // The settings that the supervisor was given. Empty if there is no supervisor.
 const std::vector<NamedSetting>& launcher_settings();
-
-// ---- In a process that an external launcher has started
-
-using Environment = std::map<std::string, std::string>;
-
-// A copy of this process's environment variables.
-Environment environment();
-
-// The position of a process in its job, according to the external launcher.
-struct LaunchPlace {
-  std::string launcher;  // its name, for messages
-  uint32_t rank = 0;
-  uint32_t size = 1;        // the number of nodes with which the job starts
-  uint32_t local_rank = 0;  // among the nodes on this host
-  std::string rendezvous;   // "tcp:host:port" of rank 0; empty when size is 1
-  bool later = false;       // it is not one of the first `size` nodes, but joins a running job
-};
-
-// Values that some launchers do not provide. A launcher's number of nodes must equal `size`.
-struct LaunchHints {
-  std::optional<uint32_t> size;  // cluster.nodes
-  std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address
-  // The port of rank 0, if the launcher gives neither a port nor a job id from which to derive one.
-  uint16_t port = 29400;
-  uint32_t max_nodes = 0;  // cluster.max_nodes: ranks from `size` to max_nodes - 1 join later
-};
-
-// Recognises Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, Kubeflow, SkyPilot
-// and indexed jobs of Kubernetes, including JobSet. Returns nothing if there is no such launcher.
-// Throws Error if variables are missing, malformed or contradict each other.
-std::optional<LaunchPlace> find_place(const Environment& environment, const LaunchHints& hints);
-
-// ---- Temporary files
-
-// A temporary folder that only this user can read. The destructor removes it. If the process is
-// killed first, the next PrivateFolder that the same user creates in the same place removes it.
-class PrivateFolder {
- public:
-  // Creates the folder inside `parent`. Throws Error.
-  explicit PrivateFolder(const std::string& parent = "/tmp");
-  ~PrivateFolder();
-  PrivateFolder(const PrivateFolder&) = delete;
-  PrivateFolder& operator=(const PrivateFolder&) = delete;
-
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-  int lock_fd_ = -1;  // holds a lock on a file in the folder, which shows that the folder is in use
-};
 
 }  // namespace hemiola

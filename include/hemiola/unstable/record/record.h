@@ -233,7 +233,7 @@ struct RunFacts {
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;
 
-  std::map<std::string, std::string> settings;  // as text; all except those for etcd
+  std::map<std::string, std::string> settings;  // as text
   std::vector<std::string> written_settings;    // the keys of those that the user has set
 };
 inline constexpr std::array<std::string_view, 4> kStateNames = {"running", "finished", "stopped",

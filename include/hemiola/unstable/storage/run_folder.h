@@ -22,8 +22,8 @@ namespace hemiola {
 class RunFolder {
  public:
   // Begins a run under the next free number in the job's folder `runs`, such as runs/NAME.
-  // Concurrent callers get different numbers.
-  static RunFolder next(const std::string& runs);
+  // Concurrent callers get different numbers. The run gets a new id unless one is given.
+  static RunFolder next(const std::string& runs, const std::string& run_id = "");
   // Begins a run in `folder`, which must not contain a run yet.
   static RunFolder begin(const std::string& folder);
   // Continues the run in `folder`, which no other process may be using.

@@ -1,4 +1,4 @@
-#include "hemiola/control/node_process.h"
+#include "hemiola/agent/node_process.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -14,6 +14,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "hemiola/control/supervisor_link.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
@@ -44,24 +45,13 @@ void exec_words(std::vector<std::string> words) {
   ::execvp(arguments[0], arguments.data());
 }
 
-void send_on_control(int fd, const void* data, size_t size) {
-  const char* at = static_cast<const char*>(data);
-  while (size > 0) {
-    const ssize_t n = ::send(fd, at, size, MSG_NOSIGNAL);
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return;
-    at += n;
-    size -= static_cast<size_t>(n);
-  }
-}
-
 NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& command)
     : state_{.node = startup.place.self.value,
              .instance = startup.place.instance,
              .user_program = startup.user_program,
              .joins_later = startup.place.joins_later,
              .precedes_job = startup.place.precedes_job},
-      has_own_group_(startup.user_program || !startup.place.agent.empty()) {
+      has_own_group_(startup.user_program || !startup.place.on_one_machine) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
   control_ = net::Fd(ends[0]);
@@ -108,7 +98,7 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
   for (const auto& [name, value] : startup.environment) ::setenv(name.c_str(), value.c_str(), 1);
   if (state_.user_program) prepare_user_program();
   exec_words(command.words);
-  if (state_.node == 0 || !startup.place.agent.empty()) {
+  if (state_.node == 0 || !startup.place.on_one_machine) {
     const char* error = std::strerror(errno);
     std::fprintf(stderr, "hemiola: cannot start %s: %s\n", command.words[0].c_str(), error);
   }
@@ -133,6 +123,7 @@ void NodeProcess::read_reports() {
 ProcessState NodeProcess::state() const {
   ProcessState state = state_;
   state.report = reports_.so_far();
+  state.report.last_work = state_.report.last_work;
   state.suspended = is_suspended();
   return state;
 }
@@ -153,9 +144,7 @@ void NodeProcess::record_end(int wait_status) {
   may_report_ = false;
   control_.reset();
   pidfd_.reset();
-  // A stand-in, as on Ray, has no notes, and may have relayed those of the real node.
-  const LastWork work = notes_.read();
-  if (!work.items.empty() || work.loop_end > 0) reports_.append(encode_last_work(work));
+  state_.report.last_work = notes_.read();
 }
 
 bool NodeProcess::is_suspended() const {

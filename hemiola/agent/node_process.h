@@ -1,8 +1,8 @@
-// The process of a node, as its parent sees it: the supervisor, or the agent of its machine.
+// The process of a node, as its agent sees it.
 //
-// A user program runs in a process group of its own, so that signals reach the children of a script
-// and these end with it. So does every node of an agent, where Ctrl-C must not stop the whole job.
-// The supervisor's built-in nodes stay in its group, where Ctrl-Z reaches them.
+// It runs in a process group of its own, so that signals reach the children of a script and these
+// end with it, and so that Ctrl-C on one machine does not stop the whole job. Only the built-in
+// nodes of a local job stay in the launcher's group, where Ctrl-Z reaches them.
 #pragma once
 
 #include <poll.h>
@@ -55,7 +55,7 @@ class NodeProcess {
   void read_reports();
   void record_end(int wait_status);
 
-  ProcessState state_;  // except for `report` and `suspended`
+  ProcessState state_;  // except for `suspended`, and what reports_ has
   net::Fd control_;     // carries the start-up message and requests out, and reports in
   net::Fd pidfd_;
   NodeReports reports_;
@@ -66,9 +66,5 @@ class NodeProcess {
 
 // Replaces this process. Returns only if the program cannot be started.
 void exec_words(std::vector<std::string> words);
-
-// Sends all bytes on a control connection (the socket between the supervisor and a node), unless
-// its other end is closed.
-void send_on_control(int fd, const void* data, size_t size);
 
 }  // namespace hemiola

@@ -1,0 +1,29 @@
+#include "hemiola/agent/membership_server.h"
+
+namespace hemiola::fleet {
+
+void MembershipServer::watch(std::vector<pollfd>& fds) const {
+  fds.push_back({listener_.fd(), POLLIN, 0});
+  for (const Client& client : clients_) fds.push_back({client.fd.get(), POLLIN, 0});
+}
+
+bool MembershipServer::send_to(const Client& client) const {
+  return send_membership_frame(client.fd.get(), {membership_.generation, membership_});
+}
+
+void MembershipServer::serve(const std::function<void(Outbox::Proposal)>& on_proposal) {
+  net::SocketAddress from;
+  while (net::Fd fd = listener_.accept(from)) {
+    if (!send_to(clients_.emplace_back(Client{std::move(fd)}))) clients_.pop_back();
+  }
+  clients_.remove_if([&](Client& c) { return !c.reader.read_from(c.fd.get(), on_proposal); });
+}
+
+// A node whose socket is full is suspended, and connects again when it continues.
+void MembershipServer::publish(const Membership& membership) {
+  if (membership.generation == membership_.generation) return;
+  membership_ = membership;
+  clients_.remove_if([this](const Client& client) { return !send_to(client); });
+}
+
+}  // namespace hemiola::fleet
