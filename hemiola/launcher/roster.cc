@@ -165,8 +165,27 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
     return is_recovering || (machines_.at(machine).peer.channel == 0 && !has_waited_);
   });
   if (is_premature) return;
+  if (evicts_majority(next, now)) {
+    if (!minority_since_) minority_since_ = now;
+    if (now - *minority_since_ < silence_limit_) return;
+  }
+  minority_since_.reset();
   membership_ = next;
   if (next.members[0].instance != leading_instance_) set_leader(next.members[0].instance);
+}
+
+bool Roster::evicts_majority(const Membership& next, Instant now) const {
+  size_t staying = 0, evicted = 0;
+  for (const auto& [node, p] : processes_) {
+    if (!membership_.rank_of(NodeId{node}) || !is_member(p)) continue;
+    const ProcessState& state = p.state;
+    if (next.has(NodeId{node}, state.instance)) {
+      ++staying;
+    } else if (state.report.advanced && state.ending() == Ending::none && !state.suspended) {
+      evicted += now - machines_.at(p.machine).last_heard < kOutage;
+    }
+  }
+  return evicted > staying;
 }
 
 void Roster::set_leader(uint64_t instance) {
@@ -356,6 +375,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   good_starts_.clear();
   faults_.clear();
   membership_ = {};
+  minority_since_.reset();
   places_.clear();
   processes_.clear();
   removed_nodes_.clear();

@@ -7,6 +7,8 @@
 //  - A silent machine keeps its members while there is a member that the launcher hears. The nodes
 //    may still reach each other, and remove it if they do not.
 //  - Just after an outage no running process is removed, because its links may have been relayed.
+//  - A minority of the members may remove the others only if the launcher does not hear those
+//    either, or if they have not acted within the silence limit.
 //  - A slot whose processes soon fail three times in the same way is set aside, unless the same
 //    happens wherever the job is running. A machine without other slots is then refused.
 #pragma once
@@ -132,6 +134,7 @@ class Roster {
   std::vector<uint32_t> place_nodes(std::vector<const Machine*> machines, uint32_t end);
   bool is_taken(const Slot& slot) const;
   Slot free_slot_on(MachineId machine) const;
+  bool evicts_majority(const Membership& next, Instant now) const;
   void on_outage_end(MachineId machine, Instant now);
   void take_states(const Status& status);
   void set_leader(uint64_t instance);
@@ -154,6 +157,7 @@ class Roster {
   StartupMessage common_;
   uint32_t max_nodes_ = 0;
   Membership membership_;
+  std::optional<Instant> minority_since_;  // its first proposal under this membership
   bool holds_starts_ = false, has_ended_gracefully_ = false;
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;

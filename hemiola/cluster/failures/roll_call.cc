@@ -150,7 +150,8 @@ bool is_in_minority(const Membership& membership, const MemberLinks& links, cons
     if (state_in(own, node).worst() == Reception::failed) unreachable.insert(node);
     if (is_known_to_have_ended(links, node, true)) ended.insert(node);
   }
-  return !count_survivors(membership, unreachable, ended).has_quorum();
+  return !count_survivors(membership, unreachable, ended).has_quorum() &&
+         !is_one_machine(membership, unreachable, ended);
 }
 
 }  // namespace hemiola

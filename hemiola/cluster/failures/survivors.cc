@@ -52,6 +52,8 @@ class CoverSearch {
     search(unreachable_);
     Survivors survivors = count_survivors(membership_, best_, ended_);
     survivors.only_unreachable_removed = failed_.empty();
+    survivors.lacks_only_one_machine =
+        failed_.empty() && is_one_machine(membership_, best_, ended_);
     for (const auto& [node, next] : neighbours_in(best_)) {
       const bool both_ended = ended_.contains(node) && ended_.contains(next);
       survivors.waiting_may_save_rows |= node != next && !both_ended;
@@ -185,6 +187,19 @@ Survivors count_survivors(const Membership& membership, const std::set<NodeId>& 
     if (!ended.contains(node)) ++survivors.possibly_running;
   }
   return survivors;
+}
+
+bool is_one_machine(const Membership& membership, const std::set<NodeId>& unreachable,
+                    const std::set<NodeId>& ended) {
+  const auto is_one = [&](uint64_t FailureDomain::*place) {
+    std::set<uint64_t> lost, kept;
+    for (const Member& m : membership.members) {
+      if (!ended.contains(m.node))
+        (unreachable.contains(m.node) ? lost : kept).insert(m.domain.*place);
+    }
+    return lost.size() == 1 && !kept.empty() && !kept.contains(*lost.begin());
+  };
+  return is_one(&FailureDomain::machine) || is_one(&FailureDomain::host);
 }
 
 Survivors choose_survivors(const Membership& membership, const Connectivity& known) {

@@ -16,8 +16,9 @@
 // former neighbours count too (recent_rings), and waiting_may_save_rows lets a better informed node
 // decide first.
 //
-// A *quorum* is at least half of the members that may still be running. If two halves both have
-// one, the membership store accepts only the first proposal.
+// A *quorum* is at least half of the members that may still be running, or all but those of one
+// unreachable machine, whose rows have their backups elsewhere. If two sides both have one, the
+// membership store accepts only one proposal, and prefers the larger side (launcher/roster.h).
 #pragma once
 
 #include <map>
@@ -55,7 +56,9 @@ struct Survivors {
   uint32_t staying = 0;
   uint32_t possibly_running = 0;  // members that are not known to have exited
 
-  bool has_quorum() const { return 2 * staying >= possibly_running; }
+  bool lacks_only_one_machine = false;
+
+  bool has_quorum() const { return 2 * staying >= possibly_running || lacks_only_one_machine; }
 };
 
 Survivors choose_survivors(const Membership& membership, const Connectivity& known);
@@ -65,5 +68,10 @@ Survivors choose_survivors(const Membership& membership, const Connectivity& kno
 // members alone have no quorum.
 Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
                           const std::set<NodeId>& ended);
+
+// Whether the `unreachable` nodes that have not `ended` share a machine or a host, on which no
+// reachable member runs.
+bool is_one_machine(const Membership& membership, const std::set<NodeId>& unreachable,
+                    const std::set<NodeId>& ended);
 
 }  // namespace hemiola

@@ -50,6 +50,18 @@ TEST(Survivors, Only_the_node_with_several_failed_links_is_removed_even_if_it_is
   EXPECT_EQ(removed(4, {{0, 2}, {0, 3}}), "0");
 }
 
+TEST(Survivors, A_minority_continues_only_if_the_other_members_are_on_one_machine) {
+  const auto has_quorum = [](const std::vector<FailureDomain>& domains) {
+    Membership membership = membership_of(4);
+    for (size_t n = 0; n < 4; ++n) membership.members[n].domain = domains[n];
+    return choose_survivors(membership, seen_by_node_0(4, {{0, 1}, {0, 2}, {0, 3}})).has_quorum();
+  };
+  EXPECT_TRUE(has_quorum({{1, 1}, {1, 2}, {1, 2}, {1, 2}}));
+  EXPECT_TRUE(has_quorum({{1, 1}, {2, 2}, {2, 3}, {2, 4}}));
+  EXPECT_FALSE(has_quorum({{1, 1}, {2, 2}, {2, 2}, {3, 3}}));
+  EXPECT_FALSE(has_quorum({{1, 1}, {1, 1}, {1, 1}, {1, 1}}));
+}
+
 TEST(Survivors, A_node_and_the_holder_of_its_backups_are_not_both_removed_if_others_can_be) {
   EXPECT_EQ(removed(5, {{1, 3}, {2, 4}}), "14");
 }
