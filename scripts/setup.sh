@@ -3,7 +3,7 @@
 #
 #   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
 #   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments
-#   scripts/setup.sh --tests  also for the tests: git, GoogleTest, etcd, Fashion-MNIST
+#   scripts/setup.sh --tests  also for the tests: git, GoogleTest, Fashion-MNIST
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
 #   scripts/setup.sh --dev    as --tests, and for `make tidy`, `make fuzz` and `make bench`: clang,
@@ -11,11 +11,9 @@
 set -eu
 
 packages="g++ ccache cmake make ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
-  libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev
-  libxxhash-dev wordnet-base"
+  zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev libxxhash-dev wordnet-base"
 python="python3-dev python3-venv"
-tests="git libgtest-dev dataset-fashion-mnist etcd-server iproute2
-  nftables zstd $python"
+tests="git libgtest-dev dataset-fashion-mnist iproute2 nftables zstd $python"
 browser="chromium chromium-driver fonts-inter"
 dev="clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
   slurm-wlm openmpi-bin openssh-client openssh-server webp"

@@ -3,7 +3,7 @@
 # This script has not been tested.
 set -eu
 dnf install -y epel-release
-dnf install -y cli11-devel tomlplusplus-devel openssl-devel libcurl-devel zlib-devel libzstd-devel \
+dnf install -y cli11-devel tomlplusplus-devel openssl-devel zlib-devel libzstd-devel \
   bzip2-devel boost-devel xxhash-devel
 
 # The build needs {fmt} 9 or newer, so we do not rely on the version that this distribution has.

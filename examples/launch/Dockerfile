@@ -23,9 +23,8 @@ FROM scratch AS wheel
 COPY --from=build /wheel /
 
 FROM debian:12-slim AS base
-# libcurl is loaded only by jobs that use etcd, so the wheel does not contain it.
 RUN apt-get update \
-  && apt-get install -y --no-install-recommends ca-certificates libcurl4 python3-venv \
+  && apt-get install -y --no-install-recommends ca-certificates python3-venv \
   && rm -rf /var/lib/apt/lists/* \
   && python3 -m venv /opt/hemiola \
   && /opt/hemiola/bin/pip install --no-cache-dir numpy
