@@ -11,4 +11,4 @@ build/storage_test --gtest_brief=1 --gtest_filter='Checkpoint.*'
 scripts/wheel.sh all
 . build/env/all/bin/activate
 pytest -q tests -m timed
-pytest -q python/tests/ray_test.py -k actors_and_raylets
+pytest -q python/tests/ray_test.py -k tasks_and_raylets

@@ -28,27 +28,26 @@ def start_of_command(words):
     return at
 
 
+def has_option(words, *options):
+    return any(word.partition("=")[0] in options for word in words)
+
+
 def on_ray(words, command):
     """Runs `hemiola WORDS` on Ray. `command` is the user program of `hemiola run`, or empty."""
     import signal
-    import subprocess
 
     from ._base.optional import import_optional
-    from ._base.program import environment_without_ranks, killed_with_parent
-    from ._core import Error, job_name_of
+    from ._core import Error
+    if has_option(words, "--listen", "--hosts"):
+        raise Error("Ray chooses the machines; leave out --listen and --hosts")
     ray = import_optional("ray", "--on ray")
-    from .ray._broker import Broker
-    from .ray._program import UserProgram
+    from .ray._launcher import RayLauncher
     try:
         ray.init(os.environ.get("RAY_ADDRESS", "auto"), logging_level="error", log_to_driver=False)
     except ConnectionError:
         raise Error("cannot connect to a Ray cluster; run `ray start --head`, or set "
                     "RAY_ADDRESS") from None
-    if command:
-        words = ["run", f"job.name={job_name_of(command)}", *words[1:], "--"]
-    with Broker(UserProgram(command) if command else None) as broker:
-        launcher = subprocess.Popen(killed_with_parent([PROGRAM, *words, *broker.arguments]),
-                                    env=environment_without_ranks(), start_new_session=True)
+    with RayLauncher(words, command) as launcher:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if number == signal.SIGHUP and signal.getsignal(number) == signal.SIG_IGN:
                 continue  # the command runs under nohup
@@ -57,15 +56,27 @@ def on_ray(words, command):
     return status if status >= 0 else 128 - status
 
 
+def tasks_sharing_gpus():
+    """How many tasks a scheduler has started on this machine, unless each has its own GPUs."""
+    for name in ("LOCAL_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE", "MPI_LOCALNRANKS"):
+        if name in os.environ:
+            return int(os.environ[name])
+    if "SLURM_GPUS_PER_TASK" in os.environ or "gpu" in os.environ.get("SLURM_TRES_PER_TASK", ""):
+        return 1
+    tasks, machines = (int(os.environ.get(f"SLURM_STEP_NUM_{what}", 1))
+                       for what in ("TASKS", "NODES"))
+    return -(-tasks // machines)
+
+
 def gpu_count(words):
     from ._base.optional import import_optional
-    if any(word.partition("=")[0] in ("--hosts", "--on") for word in words):
+    if has_option(words, "--hosts", "--on"):
         raise ValueError("-n gpu counts the GPUs of this machine only; for several machines, give "
                          "the total number of their GPUs")
     accelerator = import_optional("torch", "-n gpu").accelerator
     if not accelerator.is_available():
         raise ValueError("-n gpu: PyTorch sees no GPU or other accelerator; give a number of nodes")
-    return accelerator.device_count()
+    return max(1, accelerator.device_count() // tasks_sharing_gpus())
 
 
 def with_gpu_count(words):
@@ -81,6 +92,7 @@ def main():
     command = arguments[own_count:]  # the user program and its arguments
     words = [part for word in arguments[:own_count]
              for part in (["--on", "ray"] if word == "--on=ray" else [word])]
+    is_job = words[:1] == ["train"] or (words[:1] == ["run"] and command not in ([], ["--"]))
     may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
     try:
         if has_command:
@@ -89,7 +101,7 @@ def main():
             from ._estimators.parquet import with_csv_copies
             words = with_csv_copies(words)
         for at in range(len(words)):
-            if words[at:at + 2] == ["--on", "ray"] and (command or words[0] != "run"):
+            if words[at:at + 2] == ["--on", "ray"] and is_job:
                 return on_ray(words[:at] + words[at + 2:],
                               command[1:] if command[:1] == ["--"] else command)
     except (ValueError, ImportError, OSError) as error:  # hemiola.Error is a ValueError

@@ -4,9 +4,7 @@ from typing import Any
 import numpy as np
 
 version: str
-no_membership: bytes
 partitions: int  # of a sparse table
-left_status: int  # of a node that has left its job gracefully
 
 class Error(ValueError):
     """Data, a setting or a question is wrong, or training has failed."""
@@ -214,34 +212,7 @@ def exit_code(code: str, /) -> int: ...
 def override_exit_code(code: int, /) -> None:
     """The process exits with this code when the interpreter has shut down."""
 def has_supervisor() -> bool: ...
-
-class StartupMessage:
-    node: int
-    nodes: int  # at the start of the job
-    environment: dict[str, str]  # the variables that a user program gets
-    joins_later: bool  # this process replaces another one, or is added to the job
-    precedes_job: bool  # the job had not begun when this process was started
-    attempt: str  # the same for all nodes until the whole job is restarted
-    store_socket: str
-    out: str
-    events_file: str
-    resume: str
-    def setting(self, key: str, /) -> str: ...
-    def is_set(self, key: str, /) -> bool: ...
-    def files(self) -> dict[str, list[str]]: ...
-    def for_actor(self, place: dict[str, str], settings: dict[str, str], /) -> bytes: ...
-
-def job_name_of(command: Sequence[str], /) -> str: ...
-def read_startup_message(text: bytes, /) -> StartupMessage: ...
-def reported_status(sent: bytes, otherwise: int, /) -> int:
-    """The status that a node has reported on its control connection, or else `otherwise`."""
-class WorkNotes:
-    @property
-    def fd(self) -> int: ...
-    def report(self) -> bytes: ...
 def describe_work(detail: str, /) -> None:
     """Adds to the name of the current micro-batch or block, in case the process ends in it."""
 def note_repeatable_work() -> None:
     """Tells the supervisor that a survivor would repeat the code up to the next collective call."""
-def failure_report(reason: str, /) -> bytes:
-    """The message with which a node reports a failure."""

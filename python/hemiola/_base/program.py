@@ -4,12 +4,14 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
 from .. import _core
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
+FAILED = 1  # the exit status of a job that would fail again, or of an agent that was refused
 STOPPED_EARLY = 130  # the exit status of a job that was asked to stop and has shut down gracefully
 POLL_SECONDS = 0.1
 
@@ -22,6 +24,19 @@ def environment_without_ranks():
 def killed_with_parent(command):
     """If `setpriv` is installed, the process is killed when the thread that starts it ends."""
     return ["setpriv", "--pdeathsig", "KILL", *command] if shutil.which("setpriv") else command
+
+
+class Launcher(subprocess.Popen):
+    """`hemiola WORDS`, which signals of the terminal do not reach. The end of `with` kills it."""
+
+    def __init__(self, words, variables=None, **streams):
+        super().__init__(killed_with_parent([PROGRAM, *words]), stdin=subprocess.DEVNULL,
+                         env=environment_without_ranks() | (variables or {}),
+                         start_new_session=True, **streams)
+
+    def __exit__(self, *failure):
+        self.kill()
+        super().__exit__(*failure)
 
 
 class ProgressBar:

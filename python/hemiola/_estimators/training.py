@@ -3,7 +3,7 @@
 Either way, progress, warnings and errors come from the job's file of events.
 """
 
-import contextlib
+import functools
 import os
 import re
 import signal
@@ -16,8 +16,8 @@ import warnings
 
 from .. import _core
 from .._base.errors import error_with_code
-from .._base.program import (POLL_SECONDS, PROGRAM, STOPPED_EARLY, EventReader, ProgressBar,
-                             environment_without_ranks, killed_with_parent, wait_or_stop)
+from .._base.program import (POLL_SECONDS, STOPPED_EARLY, EventReader, Launcher, ProgressBar,
+                             wait_or_stop)
 from .._base.temp import temporary_path
 from .._core import Error
 
@@ -52,23 +52,22 @@ def run_as_process(path, arguments, run, events, start, nodes, stderr):
             time.sleep(POLL_SECONDS / 4)
         return process.poll() is not None
 
-    with contextlib.ExitStack() as stack:
-        cache = stack.enter_context(temporary_path("cache"))
-        path = os.path.expanduser(path)
-        path = f"./{path}" if path.startswith("-") else path  # it must not look like an option
-        command = [PROGRAM, "train", path, f"data.cache={cache}", *arguments,
-                   "--out", str(run.path), "--quiet", "--events", events.file.name]
-        command += [f"--resume={start}"] if start else []
+    with temporary_path("cache") as cache:
+        path, launch = os.path.expanduser(path), Launcher
         if on_ray:
-            from ..ray._broker import Broker
-            command += stack.enter_context(Broker()).arguments
-        process = subprocess.Popen(killed_with_parent(command), stdin=subprocess.DEVNULL,
-                                   stdout=subprocess.DEVNULL, stderr=stderr,
-                                   env=environment_without_ranks(), start_new_session=True)
-        stack.enter_context(process)
-        stack.callback(process.kill)
-        interrupted = wait_or_stop(lambda: events.follow(has_ended),
-                                   lambda: process.send_signal(signal.SIGINT))
+            from ..ray._launcher import RayLauncher
+            # On other machines the nodes start in temporary folders of their own.
+            launch, cache = functools.partial(RayLauncher, folder=cache.parent), cache.name
+            path = os.path.abspath(path)
+            arguments = [re.sub(r"(?<=^checkpoint\.dir=).+", lambda m: os.path.abspath(m[0]), word)
+                         for word in arguments]
+        path = f"./{path}" if path.startswith("-") else path  # it must not look like an option
+        words = ["train", path, f"data.cache={cache}", *arguments,
+                 "--out", str(run.path), "--quiet", "--events", events.file.name]
+        words += [f"--resume={start}"] if start else []
+        with launch(words, stdout=subprocess.DEVNULL, stderr=stderr) as process:
+            interrupted = wait_or_stop(lambda: events.follow(has_ended),
+                                       lambda: process.send_signal(signal.SIGINT))
         return process.returncode, interrupted
 
 

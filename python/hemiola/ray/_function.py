@@ -1,9 +1,10 @@
-"""The program of each node of hemiola.ray.run(): `python -m hemiola.ray._function CALL RESULT`.
+"""The program of each node of hemiola.ray.run(). It reads a call, and writes the result beside it.
 
-Both files are pickles that pass only between the driver and its own actors.
+Both files are pickles that pass only between the driver and its own tasks.
 """
 
-import sys
+import os
+import time
 from pathlib import Path
 
 from ray import cloudpickle
@@ -11,9 +12,14 @@ from ray import cloudpickle
 from .._runtime import exit as _exit
 
 if __name__ == "__main__":
-    call, result = map(Path, sys.argv[1:])
-    del sys.argv[1:]
+    call, start_time = Path(os.environ.pop("HEMIOLA_RAY_CALL")), time.monotonic()
     function, arguments = cloudpickle.loads(call.read_bytes())
     value = function(*arguments)
+    run = _exit._open_run and _exit._open_run.end.__self__  # type: ignore[attr-defined]
     _exit.end_open_run()
-    result.write_bytes(cloudpickle.dumps(value))
+    # A function may catch the exception by which its node leaves, and return a partial result.
+    if run is None or run._result is not None:
+        draft = call.with_name("draft")
+        draft.write_bytes(cloudpickle.dumps((time.monotonic() - start_time,
+                                             cloudpickle.dumps(value))))
+        draft.replace(call.with_name("result"))
