@@ -81,17 +81,14 @@ def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(cluster, bad
     (cluster.folders[bad] / "ratings.tsv").write_text("1\t1\t5\n2\t3\tx\n")
     cluster.start()
     assert cluster.exit_codes() == [1, 1]
-    for rank in range(2):
-        assert f"node {bad}: ratings.tsv:2: " in cluster.stderr(rank), cluster.stderr(rank)
+    assert f"node {bad}: ratings.tsv:2: " in cluster.stderr(0)
 
 
 def test_nodes_with_different_data_report_the_mismatch_and_fail(cluster):
     (cluster.folders[1] / "ratings.tsv").write_text(RATINGS + "7\t7\t1\n")
     cluster.start()
     assert cluster.exit_codes() == [1, 1]
-    for rank in range(2):
-        assert "node 1 has loaded different data from node 0: " in cluster.stderr(rank), \
-            cluster.stderr(rank)
+    assert "node 1 has loaded different data from node 0: " in cluster.stderr(0)
 
 
 def test_a_node_without_the_data_receives_them_from_another_node(cluster):

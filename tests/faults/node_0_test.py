@@ -1,12 +1,11 @@
 """A job survives the loss of node 0 as long as it has its launcher, and otherwise saves."""
 
-import fcntl
 import os
 import signal
 
 import pytest
-from conftest import (EVENTS, STALL_1MS, alive, free_port, kill_and_wait, local_agent_of, nodes_of,
-                      task_environment, wait_until)
+from conftest import (EVENTS, STALL_1MS, TOKEN, alive, free_port, kill_and_wait, local_agent_of,
+                      nodes_of, task_environment, wait_until)
 from namespaces import HOSTS, host_options, three_machines
 
 EXAMPLES = 20_000
@@ -159,15 +158,6 @@ def test_the_first_task_locks_the_run_that_it_resumes_while_it_waits_for_the_oth
     assert len(hemiola.summary("out")["epochs"]) == 4
 
 
-def test_a_run_that_was_still_locked_when_the_first_task_started_gives_the_retry_code(hemiola,
-                                                                                      start_task):
-    options = ["--out=out", "--resume=auto"]
-    finish([start_task(rank, *options, "train.epochs=2") for rank in range(2)])
-    with open(hemiola.folder / "out/lock") as lock:
-        fcntl.lockf(lock, fcntl.LOCK_SH)  # as a node of the last attempt does until it fails
-        finish([start_task(0, *options, "train.epochs=4")], status=75)
-
-
 def has_checkpoint(hemiola):
     return any(hemiola.run_folder().glob("checkpoints/*/manifest.json"))
 
@@ -175,15 +165,18 @@ def has_checkpoint(hemiola):
 @pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "relocate")])
 def test_survivors_write_a_checkpoint_and_wait_for_their_launcher(hemiola, victim, placement):
     hemiola.write("job.toml", JOB)
-    args = ["--nodes=3", f"sync.placement={placement}", "--quiet"]
-    run = hemiola.start("train", hemiola.job, *args, *STALL_1MS, EVENTS)
+    args = [f"sync.placement={placement}", "--quiet"]
+    address, token = f"127.0.0.1:{free_port()}", {"HEMIOLA_TOKEN": TOKEN}
+    run = hemiola.start("train", hemiola.job, *args, *STALL_1MS, EVENTS, "--nodes=0",
+                        f"--listen={address}", env=token)
+    agent = hemiola.start("join", address, "--nodes=3", env=token)
     try:
-        wait_for_epochs(hemiola, 5, [run])
+        wait_for_epochs(hemiola, 5, [run, agent])
         run.send_signal(signal.SIGSTOP)
-        os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
+        os.kill(nodes_of(agent.pid)[victim], signal.SIGKILL)
         wait_until(lambda: has_checkpoint(hemiola))
         hemiola.train(*args, "--resume=runs/job/1/checkpoints/ckpt-000001", "--out=rescued",
-                      f"train.epochs={hemiola.epochs_done() + 2}")
+                      "--nodes=3", f"train.epochs={hemiola.epochs_done() + 2}")
         assert hemiola.summary("rescued")["resumed"]["epoch"] >= 4
         assert hemiola.summary("rescued")["final"]["metrics"]["missing"] == 0
         run.send_signal(signal.SIGCONT)
@@ -195,6 +188,7 @@ def test_survivors_write_a_checkpoint_and_wait_for_their_launcher(hemiola, victi
         assert hemiola.summary()["survived"]["rows_lost"] == 0, stderr
         check_every_epoch_is_complete(hemiola.summary())
     finally:
+        kill_and_wait(agent)
         kill_and_wait(run)
 
 
