@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cli/training_commands.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
@@ -50,11 +51,11 @@ TEST(CommandLine, A_launcher_that_listens_needs_no_nodes_of_its_own) {
   const auto c =
       std::get<Command>(parse({"run", "--listen", "7", "-n", "0", "--token-file", "t", "mine"}));
   EXPECT_EQ(c.launching.listen, "7");
-  EXPECT_FALSE(c.launching.starts_nodes);
+  EXPECT_EQ(c.launching.own_nodes, 0u);
   EXPECT_EQ(c.overrides, Words{"cluster.secret_file=t"});
-  EXPECT_TRUE(
-      std::get<Command>(parse({"train", "a.toml", "--listen", "7"})).launching.starts_nodes);
-  EXPECT_THROW(parse({"run", "--port", "8", "mine"}), Error);
+  EXPECT_FALSE(std::get<Command>(parse({"train", "a.toml", "--listen", "7"})).launching.own_nodes);
+  Command local = std::get<Command>(parse({"run", "--port", "8", "mine"}));
+  EXPECT_THROW(adapt_to_scheduler(local), Error);
 }
 
 TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {

@@ -186,7 +186,7 @@ void Harness::start(uint32_t node) {
                          std::make_unique<ClusterStateMachine>(options_[node]));
   ++incarnations_[node];
   run(node, TimerFired{StateMachineId::cluster, 0});
-  if (options_[node].survives_failures) run(node, MembershipStored{stored_});
+  if (options_[node].survives_failures) run(node, MembershipStored{stored_.back()});
 }
 
 void Harness::start_all() {
@@ -223,9 +223,10 @@ void Harness::carry_out(uint32_t node, Outbox& out) {
   for (const Notice& notice : out.notices) on_notice(node, notice);
   for (const auto& d : out.dials) dial(node, d.peer.value);
   for (const auto& proposal : out.proposals) {
-    if (proposal.after == stored_.generation) stored_ = proposal.membership;
+    if (proposal.after != stored_.back().generation) continue;
+    stored_.push_back(proposal.membership);
     for (uint32_t to = 0; to < nodes_.size(); ++to) {
-      if (nodes_[to].core) queues_[{to, to}].push_back(MembershipStored{stored_});
+      if (nodes_[to].core) queues_[{to, to}].push_back(MembershipStored{stored_.back()});
     }
   }
   if (n.over) close(node, "closed the connection");

@@ -95,6 +95,8 @@ class Harness {
   const std::set<uint32_t>& links(uint32_t node) const { return nodes_[node].links; }
   Instant now() const { return now_; }
   uint32_t workers() const;
+  // All that the membership store has held, by generation.
+  const std::vector<Membership>& stored() const { return stored_; }
   const Invariants& invariants() const { return invariants_; }
   // The first violation of an invariant, or "".
   const std::string& violation() const { return violation_; }
@@ -139,7 +141,7 @@ class Harness {
   bool awake(uint32_t node) const { return nodes_[node].core && !nodes_[node].frozen; }
 
   std::vector<ClusterOptions> options_;
-  Membership stored_;
+  std::vector<Membership> stored_ = {Membership{}};
   std::vector<Node> nodes_;
   std::vector<uint64_t> incarnations_;  // by node: the current Timer::incarnation
   std::map<Queue, std::deque<Event>> queues_;

@@ -18,9 +18,6 @@ struct LargeJob {
     harness.show_messages(false);
     harness.start_all();
     harness.advance(seconds(2));
-    harness.tamper([this](Envelope& message) {
-      if (message.kind == Kind::membership && !next) next = decode_membership(message.body);
-    });
   }
 
   void contribute_to_sum(uint32_t node) {
@@ -31,14 +28,13 @@ struct LargeJob {
   // The nodes that the second membership leaves out.
   std::set<uint32_t> removed() const {
     std::set<uint32_t> nodes;
-    for (uint32_t node = 0; next && node < kNodes; ++node) {
-      if (!next->has(NodeId{node})) nodes.insert(node);
+    for (uint32_t node = 0; harness.stored().size() > 2 && node < kNodes; ++node) {
+      if (!harness.stored()[2].has(NodeId{node})) nodes.insert(node);
     }
     return nodes;
   }
 
   Harness harness{kNodes, 1};
-  std::optional<Membership> next;
 };
 
 TEST(LinksOnDemand, A_node_connects_only_to_the_leader_and_to_nodes_that_it_sends_messages_to) {
@@ -65,7 +61,7 @@ TEST(LinksOnDemand, A_node_whose_only_link_breaks_gets_time_to_restore_it) {
   job.harness.cut(0, 9, "connection reset");
   job.harness.freeze(9);  // so that it does not open its other links
   job.harness.deliver_all();
-  EXPECT_FALSE(job.next);
+  EXPECT_EQ(job.harness.stored().size(), 2u);
 }
 
 TEST(LinksOnDemand, A_job_that_becomes_small_when_a_leaving_node_has_gone_opens_all_links) {
@@ -92,7 +88,7 @@ TEST(LinksOnDemand, A_job_that_becomes_small_when_a_leaving_node_has_gone_opens_
   };
   dials_after(TimerFired{StateMachineId::cluster, 0});
   dials_after(PeerUp{NodeId{0}});
-  EXPECT_EQ(dials_after(from_leader(Kind::membership, encode_membership(membership))), 0u);
+  EXPECT_EQ(dials_after(MembershipStored{membership}), 0u);
   EXPECT_EQ(dials_after(from_leader(Kind::start, Start{}.encode())), 6u);
 }
 

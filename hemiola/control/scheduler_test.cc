@@ -127,7 +127,8 @@ TEST(Scheduler, A_multi_node_environment_is_not_mistaken_for_a_single_node) {
   }
   EXPECT_EQ(outcome(without(pet, "PET_NNODES")), "started by Kubeflow, but PET_NNODES is missing");
   EXPECT_EQ(outcome({{"WORLD_SIZE", "4"}}), "started by torchrun, but RANK is missing");
-  EXPECT_EQ(outcome(with(sky, {{"SKYPILOT_NUM_NODES", "1"}})), "no scheduler");
+  EXPECT_EQ(outcome(with(sky, {{"SKYPILOT_NUM_NODES", "1"}, {"SKYPILOT_NODE_RANK", "0"}})),
+            "no scheduler");
 }
 
 }  // namespace

@@ -144,11 +144,7 @@ struct NodesOfAgents : Victims {
   }
 
   Gateway gateway_of(MachineId id) {
-    return {id,
-            "token",
-            Listener::open("tcp:127.0.0.1:0"),
-            "",
-            folder.path(""),
+    return {id, "token", Listener::open("tcp:127.0.0.1:0"), folder.path(""),
             [this, id](Message message) { relayed.emplace_back(id, std::move(message)); }};
   }
 

@@ -14,7 +14,7 @@
 namespace hemiola::fleet {
 namespace {
 
-constexpr Duration kSilenceLimit = seconds(30);
+constexpr Duration kSilenceLimit = seconds(30), kPatience = seconds(40);
 
 class ModelFleet {
  public:
@@ -27,7 +27,8 @@ class ModelFleet {
     hidden_uploads,
     no_added_nodes,
     immortal_nodes,
-    no_deferral
+    no_deferral,
+    hidden_stops
   };
 
   ModelFleet(uint64_t seed, Sabotage sabotage) : random_(seed), sabotage_(sabotage) {
@@ -60,16 +61,19 @@ class ModelFleet {
     uint64_t attempt = 0;
     Instant gives_up_at;  // unless it has become a member
     std::optional<Instant> finishes_at;
+    int status = kDoneStatus;  // with which it then ends
+    Instant frozen_until = {};
   };
   struct Agent {
     Status status;
     uint64_t channel = 0;
     std::string last_status;
-    Instant cut_until, relay_works_at;
+    Instant cut_until, relay_works_at, last_contact;
     Orders orders;
     std::map<uint64_t, Child> children;
     std::set<uint64_t> uploads;  // instances
     bool is_broken = false;      // its program crashes before it joins
+    bool has_crashed = false;    // one of its nodes; more might get it set aside
   };
 
   void require(bool holds, const char* flaw) {
@@ -99,10 +103,7 @@ class ModelFleet {
   void inject_faults() {
     if (random_.chance(0.02) && (machines_fail_ || now_ > outage_ends_ + seconds(10))) {
       outage_ends_ = within(3, random_.chance(0.5) ? 10 : 50);
-      if (random_.chance(0.5)) {
-        policy_.reset();
-        roster_.reset();
-      }
+      if (random_.chance(0.5)) lose_launcher();
       for (Agent& agent : agents_) cut(agent, outage_ends_ + seconds(random_.uniform(0, 3)));
     }
     if (random_.chance(0.005)) add_machine();
@@ -111,12 +112,33 @@ class ModelFleet {
     if (random_.chance(0.02)) cut(*victim, within(0, 50));
     for (auto& [instance, child] : victim->children) {
       if (random_.chance(0.01)) end(*victim, child);
+      if (random_.chance(0.01)) child.frozen_until = within(0, 40);
+      if (random_.chance(0.01) && child.state.running &&
+          !std::exchange(victim->has_crashed, true)) {
+        end(*victim, child);
+        child.state.exit_code = 128 + SIGSEGV;
+      }
     }
+    const bool is_last_fault = now_ + seconds(1) > kFaultsEnd;  // which nothing else can mask
+    if (random_.chance(is_last_fault ? 0.3 : 0.003) && policy_ && !policy_->is_ending()) stop();
     if (random_.chance(0.005) && !std::exchange(victim->status.is_leaving, true)) add_machine();
     if (random_.chance(0.01)) {  // it reboots, or is replaced
       add_machine(random_.chance(0.5) ? victim->status.machine : 0);
       agents_.erase(victim);
     }
+  }
+
+  // The user resumes as soon as the launcher has exited.
+  void stop() {
+    is_stopping_ = true;
+    policy_->on_signal(SIGTERM);
+    roster_->stop(SIGTERM);
+  }
+
+  void lose_launcher() {
+    is_stopping_ = false;
+    policy_.reset();
+    roster_.reset();
   }
 
   // ---- Agents
@@ -129,6 +151,8 @@ class ModelFleet {
     for (auto& [instance, child] : agent.children) run_node(agent, child);
     if (is_known && (is_connected || sabotage_ == Sabotage::hidden_outages))
       roster_->on_heard(id, now_);
+    if (is_connected) agent.last_contact = now_;
+    if (machines_fail_ && now_ - agent.last_contact > kPatience) abandon_nodes(agent);
     if (!is_connected) return;
     if (!is_known) agent.channel = ++counter_;
     if (random_.chance(0.2)) uploaded_.merge(agent.uploads);
@@ -145,8 +169,14 @@ class ModelFleet {
     if (std::exchange(agent.last_status, text) != text || !is_known)
       roster_->on_status(status, agent.channel, {}, 0, now_);
     for (const auto& [instance, child] : agent.children) {
-      if (child.state.running && !child.finishes_at) propose(agent, child);
+      if (child.state.running && !child.state.suspended && !child.finishes_at)
+        propose(agent, child);
     }
+  }
+
+  void abandon_nodes(Agent& agent) {
+    for (auto& [instance, child] : agent.children) end(agent, child, kStoppedEarlyStatus);
+    std::erase_if(agent.children, [](const auto& entry) { return !entry.second.state.running; });
   }
 
   static bool is_reachable(MachineId machine) { return machine % 3 == 0; }
@@ -176,7 +206,12 @@ class ModelFleet {
                                       orders.attempt,
                                       now_ + seconds(70)};
       }
-      if (p.kill) end(agent, agent.children.at(p.instance));
+      Child& child = agent.children.at(p.instance);
+      if (p.kill) end(agent, child);
+      if (p.signal != 0 && !child.finishes_at && sabotage_ != Sabotage::hidden_stops) {
+        child.status = kStoppedEarlyStatus;
+        child.finishes_at = within(0, 5);
+      }
     }
     for (const auto& [instance, child] : agent.children) {
       require(!child.state.running || newest_[child.state.node] == instance,
@@ -198,13 +233,14 @@ class ModelFleet {
 
   void run_node(Agent& agent, Child& child) {
     ProcessState& state = child.state;
-    if (!state.running) return;
+    state.suspended = state.running && now_ < child.frozen_until;
+    if (!state.running || state.suspended) return;
     if (agent.is_broken) {
       end(agent, child);
       state.exit_code = 1;
     } else if (child.finishes_at) {
       state.report.finishing = true;
-      if (now_ >= *child.finishes_at) end(agent, child, kDoneStatus);
+      if (now_ >= *child.finishes_at) end(agent, child, child.status);
     } else if (agent.status.is_leaving) {
       end(agent, child, kLeftStatus);
     } else if (agent.orders.membership.has(NodeId{state.node}, state.instance)) {
@@ -224,7 +260,8 @@ class ModelFleet {
     for (Agent& agent : agents_) {
       if (&agent != &own && now_ < std::max(own.relay_works_at, agent.relay_works_at)) continue;
       for (auto& [instance, child] : agent.children) {
-        if (child.state.running && child.attempt == proposer.attempt) reached[instance] = &child;
+        if (child.state.running && !child.state.suspended && child.attempt == proposer.attempt)
+          reached[instance] = &child;
       }
     }
     Membership next{Generation{known.generation.value + 1}, known.members};
@@ -277,12 +314,14 @@ class ModelFleet {
         return true;
       });
     }
+    if (roster_->has_failed_to_stop()) return lose_launcher();
     if (!policy_) {
       if ((roster_->can_take_over() || roster_->slots() > 0) && roster_->is_settled()) begin();
     } else if (!policy_->is_ending() || !roster_->processes().empty()) {
       consult_policy();
     } else if (!roster_->is_collecting()) {
       is_done_ = policy_->result().exit_code == kDoneStatus && roster_->has_results();
+      is_stopping_ = false;
       if (sabotage_ != Sabotage::no_deferral) roster_->defer_unready_machines();
       policy_.reset();
     }
@@ -318,6 +357,7 @@ class ModelFleet {
 
   void check() {
     const std::vector<Member>& members = roster_->membership().members;
+    require(!is_stopping_ || now_ < kRecovered, "a stop hangs");
     if (!members.empty() && (policy_ || is_done_) && roster_->has_results())
       require(uploaded_.contains(members[0].instance), "early results");
     for (const Member& m : members) ever_members_.insert(m.instance);
@@ -345,7 +385,7 @@ class ModelFleet {
   std::optional<Roster> roster_;
   FailureHistory history_;
   std::optional<JobPolicy> policy_;
-  bool is_done_ = false;
+  bool is_done_ = false, is_stopping_ = false;
 
   std::map<std::pair<uint64_t, Generation>, std::string> published_;  // by attempt
   std::set<std::pair<MachineId, MachineId>> probed_;
@@ -370,7 +410,8 @@ TEST(Roster, The_oracle_notices_sabotage) {
                                        {hidden_uploads, "early results"},
                                        {no_added_nodes, "idle machine"},
                                        {immortal_nodes, "no progress"},
-                                       {no_deferral, "no progress"}}) {
+                                       {no_deferral, "no progress"},
+                                       {hidden_stops, "a stop hangs"}}) {
     for (uint64_t seed = 0; ModelFleet(seed, sabotage).run() != flaw; ++seed)
       ASSERT_LT(seed, 300u) << flaw;
   }
@@ -413,6 +454,37 @@ TEST(Roster, A_retired_node_stays_out_under_the_next_launcher_and_in_the_next_at
   roster->retire(1);
   launch(roster->to_save());
   EXPECT_NE(roster->orders_for_node(1).request, 0);  // the first may not have arrived
+}
+
+TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_them_either) {
+  for (const bool is_heard : {false, true}) {
+    Status small{.machine = 1, .probes = {{2, true}}}, big{.machine = 2, .slots = 2};
+    Roster roster({}, kSilenceLimit, {});
+    const auto report = [&](const Status& status) {
+      roster.on_status(status, status.machine, {}, 0, {});
+    };
+    report(small), report(big);
+    roster.update({});
+    roster.begin(1, {}, 3);
+    Membership all{Generation{1}};
+    for (uint32_t node = 0; node < 3; ++node) {
+      roster.start({.place = {.self = NodeId{node}, .instance = node + 1}});
+      all.members.push_back({.node = NodeId{node}, .instance = node + 1});
+      (node == 0 ? small : big)
+          .processes.push_back(
+              {.instance = node + 1, .report = {.advanced = true}, .running = true});
+    }
+    report(small), report(big);
+    roster.on_proposal({1, Generation{0}, all}, {});
+    for (int second = 1; second <= 40; ++second) {
+      const Instant now = Instant{} + seconds(second);
+      roster.on_heard(1, now);
+      if (is_heard) roster.on_heard(2, now);
+      if (second < 5) continue;
+      roster.on_proposal({1, Generation{1}, {Generation{2}, {all.members[0]}}}, now);
+      EXPECT_EQ(roster.membership().nodes(), is_heard && second < 35 ? 3u : 1u) << second;
+    }
+  }
 }
 
 TEST(Roster, A_job_that_is_stopped_while_its_starts_are_held_has_nothing_to_collect) {
