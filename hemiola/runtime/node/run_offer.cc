@@ -89,9 +89,7 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   adopt_checkpoint(config, text, run.flags);
   Flags offered;
   decode_run_identity(text, offered);
-  // If the same offer can be read locally, this node shares the run folder with node 0.
-  if (text_in(offered.run_folder + "/" + kOfferFile) == text) return run;
-  if (!offered.resume) return run;
+  if (!offered.resume || sees_checkpoint(run.flags.resume)) return run;
   std::filesystem::create_directories(kDownloadsFolder);
   run.downloads = std::make_unique<PrivateFolder>(kDownloadsFolder);
   const std::string folder = run.downloads->path() + "/checkpoint";

@@ -34,7 +34,7 @@ struct RemoteRun {
   Flags flags;
   std::unique_ptr<PrivateFolder> downloads = nullptr;
 };
-// Asks the leader for its run, and downloads the checkpoint unless they share the folder. Once
+// Asks the leader for its run, and downloads the checkpoint unless this node sees it. Once
 // training has begun nothing is offered, and `flags` are returned unchanged.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
