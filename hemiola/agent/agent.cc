@@ -186,6 +186,8 @@ class Agent {
                       : "the job trains a built-in model; write only `hemiola join ADDRESS`");
     }
     if (welcome.needs_command && welcome.mark != welcome_.mark) warn_of_other_command(welcome);
+    if (workspace_ && welcome.is_from_copy && welcome.mark != welcome_.mark)
+      workspace_->forget_uploads();
     welcome_ = welcome;
     if (!workspace_) {
       workspace_.emplace(welcome, id_);
@@ -203,9 +205,11 @@ class Agent {
   }
 
   void on(const Orders& orders) {
-    if (!is_attached_) return;
-    if (orders.attempt == 0) abandon_nodes(true);
-    orders_ = orders;
+    if (is_attached_) orders_ = orders;
+  }
+
+  void on(const SavedAttempt& attempt) {
+    if (is_attached_) workspace_->keep(attempt);
   }
 
   // A scheduler may end all tasks when one fails, so a task that was refused waits for the job's
@@ -298,7 +302,7 @@ class Agent {
     }
     report_outage(problem);
     const Duration overdue = now_ - detached_at_ - welcome_.patience;
-    if (overdue > (leads_ ? Duration{} : kLeadersHeadStart)) abandon_nodes(leads_);
+    if (overdue > (leads_ ? Duration{} : kLeadersHeadStart)) abandon_nodes();
     if (is_leaving_ && workspace_) workspace_->release_askers();
     const bool is_idle =
         abandoned_.empty() && std::ranges::none_of(children_, [](const auto& entry) {
@@ -337,11 +341,11 @@ class Agent {
     for_each_process(ask_to_leave);
   }
 
-  void abandon_nodes(bool stops_job) {
+  void abandon_nodes() {
     std::erase_if(children_, [](const auto& entry) { return !entry.second.state.running; });
     if (children_.empty()) return;
     for (auto& [instance, child] : children_) {
-      if (stops_job) child.process->request(NodeProcess::Request::end_job);
+      if (leads_) child.process->request(NodeProcess::Request::end_job);
       ask_to_leave(*child.process);
     }
     abandoned_.merge(children_);

@@ -2,9 +2,8 @@
 // store, their gateway and their uploader. It is single-threaded.
 //
 // Without the launcher the nodes continue as far as they can. After cluster.patience_s the agent
-// *abandons* them: they are told to save and stop, and no launcher hears of them again. It does
-// the same for a launcher that knows nothing of them. A signal makes the machine leave the job, and
-// a second one kills its nodes.
+// *abandons* them: they are told to save and stop, and no launcher hears of them again. A signal
+// makes the machine leave the job, and a second one kills its nodes.
 #pragma once
 
 #include <string>

@@ -96,6 +96,18 @@ Workspace::Workspace(const Welcome& welcome, MachineId self) {
   queue_results();
 }
 
+void Workspace::forget_uploads() {
+  for (auto& [name, version] : sent_versions_) version = 0;
+  queue_results();
+  for (const std::string& path : followed_) {
+    if (is_there(path)) queue_files(path, nullptr);
+  }
+}
+
+void Workspace::keep(const SavedAttempt& attempt) const {
+  if (!is_shared()) write_attempt_of_copy(lock_, attempt);
+}
+
 void Workspace::queue_results() {
   if (is_shared()) return;
   for (const char* name : {"checkpoints", "model"})

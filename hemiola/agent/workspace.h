@@ -42,6 +42,9 @@ class Workspace {
   void on_new_channel() {
     if (sending_) sending_->on_new_channel();
   }
+  // The launcher is a new one, which has none of the files that were sent so far.
+  void forget_uploads();
+  void keep(const SavedAttempt& attempt) const;
   bool is_uploading() const { return !queue_.empty() || !withdrawn_.empty(); }
   // For how long this machine has had a checkpoint to upload, without any arriving. Call it often.
   Duration checkpoint_delay(Instant now);

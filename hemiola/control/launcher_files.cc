@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <filesystem>
 
@@ -29,6 +30,18 @@ net::Fd try_to_lock(const std::string& path) {
   net::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) file.reset();
   return file;
+}
+
+// It needs no sync, because it is of use only while the nodes run.
+void write_attempt_of_copy(const net::Fd& lock, const SavedAttempt& attempt) {
+  const Bytes bytes = encode_message(attempt);
+  const ssize_t written = ::pwrite(lock.get(), bytes.data(), bytes.size(), sizeof(MachineId));
+  std::ignore = ::ftruncate(lock.get(), ssize_t{sizeof(MachineId)} + std::max<ssize_t>(written, 0));
+}
+
+SavedAttempt attempt_of_copy(const std::string& folder) {
+  std::string text = read_regular_file(std::filesystem::canonical(folder).string() + ".lock");
+  return decode_as<SavedAttempt>(text.erase(0, sizeof(MachineId))).value_or(SavedAttempt{});
 }
 
 LauncherFiles::LauncherFiles(const std::string& run_folder)
@@ -77,11 +90,14 @@ SavedAttempt LauncherFiles::load() const {
   return decode_as<SavedAttempt>(read_regular_file(folder_ + "/attempt")).value_or(SavedAttempt{});
 }
 
-void LauncherFiles::save(const SavedAttempt& attempt) try {
+bool LauncherFiles::save(const SavedAttempt& attempt) try {
   const std::string text = as_text(encode_message(attempt));
-  if (std::exchange(saved_, text) != text) publish_file(folder_ + "/attempt", text);
+  if (std::exchange(saved_, text) == text) return false;
+  publish_file(folder_ + "/attempt", text);
+  return true;
 } catch (const Error& error) {
   print_notice(fmt::format("{}; a restarted launcher may have to restart the nodes", error.what()));
+  return true;
 }
 
 void LauncherFiles::close(bool is_finished) {

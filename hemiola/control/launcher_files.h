@@ -16,6 +16,11 @@ bool sees_launcher_files(const std::string& run_folder, const std::string& mark)
 // Opens or creates a file, and locks it. The result is empty if that fails.
 net::Fd try_to_lock(const std::string& path);
 
+// Beside a machine's copy of a run is its agent's lock file, which has the agent's id and then the
+// launcher's attempt. With that the machine can become the launcher, and take over the nodes.
+void write_attempt_of_copy(const net::Fd& lock, const SavedAttempt& attempt);
+SavedAttempt attempt_of_copy(const std::string& folder);
+
 class LauncherFiles {
  public:
   // Throws Error if the run has a launcher already.
@@ -28,8 +33,9 @@ class LauncherFiles {
   std::string token_file() const { return folder_ + "/token"; }
 
   SavedAttempt load() const;
-  // A failure only causes a warning, because the nodes restore a membership that was lost.
-  void save(const SavedAttempt& attempt);
+  // Returns whether it has changed. A failure only causes a warning, because the nodes restore a
+  // membership that was lost.
+  bool save(const SavedAttempt& attempt);
   // The token is kept for a resume unless `is_finished`.
   void close(bool is_finished);
 

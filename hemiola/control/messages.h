@@ -31,15 +31,16 @@ struct Welcome {
   bool needs_command = false;  // the job is no built-in model
   uint64_t hash_of_arguments = 0, hash_of_script = 0;
   std::string job_name, scheduler_job;
-  bool is_new_run = false;  // it has neither a checkpoint nor an earlier launcher
-  bool uses_tcp = false;    // cluster.transport
+  bool is_new_run = false;    // it has neither a checkpoint nor an earlier launcher
+  bool is_from_copy = false;  // the launcher lacks what its predecessor had received
+  bool uses_tcp = false;      // cluster.transport
   // For a machine that is to become the launcher. The port is 0 if none can.
   uint16_t port = 0;
   std::vector<std::string> job_words;
   auto fields() {
     return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command,
                     hash_of_arguments, hash_of_script, job_name, scheduler_job, is_new_run,
-                    uses_tcp, port, job_words);
+                    is_from_copy, uses_tcp, port, job_words);
   }
 };
 
@@ -82,7 +83,7 @@ struct Orders {
     uint32_t slot = 0;  // Slot::local_rank
     auto fields() { return std::tie(instance, startup, request, signal, kill, slot); }
   };
-  uint64_t attempt = 0;  // 0 if the launcher has neither begun nor inherited one
+  uint64_t attempt = 0;
   Membership membership;
   MachineId leader = 0;
   std::vector<Peer> peers;  // including the receiver
@@ -172,7 +173,7 @@ struct Slot {
   auto operator<=>(const Slot&) const = default;
 };
 
-// What the launcher keeps on disk for its successor.
+// What the launcher keeps for its successor, on its disk and on those of the machines.
 struct SavedAttempt {
   struct Process {
     MachineId machine = 0;

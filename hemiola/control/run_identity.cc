@@ -1,5 +1,7 @@
 #include "hemiola/control/run_identity.h"
 
+#include <filesystem>
+
 #include "hemiola/core/wire.h"
 #include "hemiola/unstable/io/file_store.h"
 
@@ -29,6 +31,12 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
   r.manifest_hash = in.get<uint64_t>();
   // The id becomes a part of paths.
   return in.finished() && flags.run_id.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
+bool is_machines_copy(const std::string& folder) {
+  return is_there(folder + "/lock") &&
+         std::filesystem::canonical(folder).parent_path().filename() ==
+             std::filesystem::path(kJoinedRuns).filename();
 }
 
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {

@@ -11,6 +11,7 @@ namespace hemiola {
 
 // Where an agent keeps its copies of runs whose folder it does not see.
 inline constexpr const char* kJoinedRuns = "runs/.joined";
+bool is_machines_copy(const std::string& folder);
 
 // The result is binary.
 std::string encode_run_identity(const Flags& flags);

@@ -21,8 +21,11 @@ constexpr uint32_t kMaxSlots = 4096;
 
 // For what no descriptor announces, such as a silence.
 constexpr int kCheckIntervalMs = 100;
-// The other machines of a run find its new launcher within this time (agent/uplink.cc).
-constexpr Duration kSearchTime = seconds(10);
+
+SavedAttempt attempt_to_inherit(const LauncherFiles& files, const std::string& copy) {
+  const SavedAttempt own = files.load();
+  return own.id != 0 || copy.empty() ? own : attempt_of_copy(copy);
+}
 
 // The host is empty if there is only a port.
 net::Address parse_listen(const std::string& text) try {
@@ -66,15 +69,14 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       files_(options.is_local() ? std::nullopt
                                 : std::optional<LauncherFiles>(std::in_place, flags.run_folder)),
       token_(files_ ? files_->choose_token(start.token) : random_token()),
-      inherited_(files_ ? files_->load() : SavedAttempt()),
-      has_predecessor_(start.continues_from_copy || inherited_.id != 0),
+      inherited_(files_ ? attempt_to_inherit(*files_, start.copy) : SavedAttempt()),
+      has_predecessor_(!start.copy.empty() || inherited_.id != 0),
       started_at_(steady_now()),
-      begins_after_(started_at_ + (start.continues_from_copy ? kSearchTime : Duration{})),
       address_(listening_address(options)),
       connector_(
           token_, kLauncherName,
           address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
-      welcome_(make_welcome(flags)),
+      welcome_(make_welcome(flags, !start.copy.empty())),
       hosts_(options, options.own_nodes.value_or(config.cluster.nodes), token_, flags.run_id,
              address_.host),
       roster_(inherited_, config.cluster.silence_limit, started_at_),
@@ -89,11 +91,10 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
   if (!options.task && !options.listen.empty()) print_how_to_join(!start.token.empty());
   if (options.task && !is_open_to_machines() && !flags.quiet)
     notice(fmt::format("{} has started {} tasks", options.task->scheduler, options.task->size));
-  if (awaits_takeover() || start.continues_from_copy)
-    notice("waiting for the machines of the previous launcher");
+  if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
 }
 
-Welcome Fleet::make_welcome(const Flags& flags) const {
+Welcome Fleet::make_welcome(const Flags& flags, bool is_from_copy) const {
   return {.run_id = flags.run_id,
           .run_folder = flags.run_folder,
           .working_directory = std::filesystem::current_path(),
@@ -105,6 +106,7 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .job_name = config_.name,
           .scheduler_job = options_.task ? options_.task->job : "",
           .is_new_run = !flags.resume && !has_predecessor_,
+          .is_from_copy = is_from_copy,
           .uses_tcp = config_.connections.tcp,
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
           .job_words = options_.job_words};
@@ -148,7 +150,6 @@ bool Fleet::awaits_tasks() {
 
 bool Fleet::is_ready() {
   if (hosts_.is_connecting() || awaits_tasks()) return false;
-  if (steady_now() < begins_after_ && !roster_.can_take_over()) return false;
   // At the start, an unreachable host is likely a mistake.
   if (const auto names = hosts_.unreachable();
       !has_begun_ && !awaits_takeover() && !names.empty()) {
@@ -299,12 +300,14 @@ void Fleet::send_orders() {
   if (!roster_.has(roster_.leader())) first_files_.clear();
   std::erase_if(uploads_, [this](const auto& entry) { return !roster_.has(entry.first); });
   roster_.hold_starts(!first_files_.empty());
-  if (files_) files_->save(roster_.to_save());
+  const SavedAttempt attempt = roster_.to_save();
+  const bool is_attempt_new = files_ && files_->save(attempt);
   const std::string common = as_text(encode_message(roster_.orders_for(0)));
   const bool is_news_to_all = std::exchange(common_orders_, common) != common;
   for (Connection& to : connections_) {
     if (to.machine == 0 || to.is_dismissed) continue;
     if (!roster_.has(to.machine)) to.channel.fail("it was given up");
+    if (welcome_.port != 0 && (is_attempt_new || to.process_orders.empty())) to.send(attempt);
     const std::string own =
         as_text(encode_message(Orders{.processes = roster_.process_orders_for(to.machine)}));
     if (std::exchange(to.process_orders, own) != own || is_news_to_all)

@@ -22,8 +22,8 @@ net::Address address_for_tasks(const LaunchOptions& options);
 class Fleet {
  public:
   struct Start {
-    std::string token = {};            // empty unless the user or the scheduler has given one
-    bool continues_from_copy = false;  // see runtime::NodeSetup
+    std::string token = {};  // empty unless the user or the scheduler has given one
+    std::string copy = {};   // the machine's copy of the run from which it continues, if any
     ProgressOf progress_of = {};
   };
 
@@ -67,7 +67,7 @@ class Fleet {
     return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
   }
   bool awaits_tasks();
-  Welcome make_welcome(const Flags& flags) const;
+  Welcome make_welcome(const Flags& flags, bool is_from_copy) const;
   void print_how_to_join(bool was_token_given) const;
   std::string copy_of_input(size_t index) const;
   void send_dismissals();
@@ -95,7 +95,7 @@ class Fleet {
   const std::string token_;
   const SavedAttempt inherited_;
   const bool has_predecessor_;
-  const Instant started_at_, begins_after_;
+  const Instant started_at_;
   const net::Address address_;  // at which it listens, if it does
   net::Connector connector_;
   const Welcome welcome_;

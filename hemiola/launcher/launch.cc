@@ -6,6 +6,7 @@
 
 #include "hemiola/agent/agent.h"
 #include "hemiola/cluster/work/progress_log.h"
+#include "hemiola/control/run_identity.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
@@ -97,16 +98,23 @@ void dismiss_tasks(const EngineConfig& config, const LaunchOptions& options,
 } catch (const Error&) {  // the caller has a more important one
 }
 
+std::string copy_to_continue(const runtime::NodeSetup& setup) {
+  const auto& resume = setup.config.resume;
+  return setup.leads_fleet && resume && is_machines_copy(*resume) ? *resume : "";
+}
+
 std::optional<RunFolder> begin_run(runtime::NodeSetup& setup, const LaunchOptions& options,
                                    const std::string& token) {
   setup.leads_fleet = !options.is_local();
   if (setup.leads_fleet && !setup.config.writes_files)
     throw Error("a job on several machines needs a folder; leave writes_files set");
-  if (setup.leads_fleet) warn_of_orphaned_nodes(setup);
-  std::optional<RunFolder> folder = runtime::choose_run(setup);
-  if (setup.continues_from_copy && token.empty())
+  if (setup.leads_fleet && !options.task) warn_of_orphaned_nodes(setup);
+  if (!copy_to_continue(setup).empty() && token.empty())
     throw Error(
         "the machines of this run know only its token; set HEMIOLA_TOKEN, or use --token-file");
+  std::optional<RunFolder> folder = runtime::choose_run(setup);
+  // Ray's agents have ended with the previous launcher, so there is nothing to take over.
+  if (options.task && options.own_nodes == 0u) fleet::LauncherFiles(folder->path()).close(false);
   if (folder) runtime::announce_folder(setup);
   if (setup.leads_fleet) runtime::link_checkpoints(setup.engine(), setup.flags);
   return folder;
@@ -126,7 +134,7 @@ int launch(const Config& config, const LaunchOptions& options) {
     if (auto chosen = begin_run(setup, options, token)) folder.emplace(std::move(*chosen));
     explain_thread_count(options.command, setup);
     machines.emplace(setup.engine(), setup.flags, options,
-                     fleet::Fleet::Start{token, setup.continues_from_copy, progress_of_checkpoint});
+                     fleet::Fleet::Start{token, copy_to_continue(setup), progress_of_checkpoint});
   } catch (const Error& error) {
     if (options.task) dismiss_tasks(setup.engine(), options, token, exit_code(error.code()));
     throw;

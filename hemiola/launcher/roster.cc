@@ -97,6 +97,13 @@ bool Roster::runs_process(MachineId machine) const {
   });
 }
 
+bool Roster::was_evicted(const Machine& machine) const {
+  const Status& status = machine.status;
+  const auto has_trained = [](const ProcessState& p) { return p.running && p.report.advanced; };
+  return std::ranges::any_of(status.processes, has_trained) && !runs_member(status.machine) &&
+         !status.is_uploading;
+}
+
 void Roster::on_status(const Status& status, uint64_t channel, std::vector<std::string> addresses,
                        size_t order, Instant now) {
   Machine& machine = machines_[status.machine];
@@ -248,14 +255,15 @@ void Roster::update(Instant now) {
     hears_member = hears_member || runs_member(id);
     succeeded.insert(status.predecessor);
     if (!machine.is_admitted) admit_if_tested(machine);
-    if (status.is_leaving && !status.is_uploading && !runs_process(id))
+    if (status.is_leaving && !is_stopping_ && !status.is_uploading && !runs_process(id))
       dismissals_[id] = {kStoppedEarlyStatus, "this machine has left the job"};
   }
   std::vector<MachineId> gone;
   for (const auto& [id, machine] : machines_) {
     const Duration silence = last_heard - std::max(machine.last_heard, hears_since_);
     // A predecessor that still answers has only had its disk cloned.
-    const bool has_ended = succeeded.contains(id) && silence > kOutage;
+    const bool has_ended =
+        silence > kOutage && (succeeded.contains(id) || (hears_member && was_evicted(machine)));
     const bool is_given_up = silence >= silence_limit_ && !(hears_member && runs_member(id));
     if (has_ended || is_given_up || dismissals_.contains(id)) gone.push_back(id);
   }
@@ -369,7 +377,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   attempt_ = attempt;
   max_nodes_ = max_nodes;
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;
-  has_ended_gracefully_ = false;
+  has_ended_gracefully_ = is_stopping_ = false;
   failed_starts_.clear();
   slow_starts_.clear();
   good_starts_.clear();
@@ -412,6 +420,11 @@ Slot Roster::free_slot_on(MachineId machine) const {
   Slot free{machine};
   while (retired_.contains(free) || is_taken(free)) ++free.local_rank;
   return free;
+}
+
+void Roster::stop(int signal) {
+  is_stopping_ = true;
+  for (auto& [node, p] : processes_) p.orders.signal = signal;
 }
 
 void Roster::retire(uint32_t node) {

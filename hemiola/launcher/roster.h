@@ -5,7 +5,7 @@
 //  - Silence counts against a machine only while another one is heard, because otherwise the
 //    launcher may be the one that is cut off.
 //  - A silent machine keeps its members while there is a member that the launcher hears. The nodes
-//    may still reach each other, and remove it if they do not.
+//    may still reach each other, and remove it if they do not. Its nodes are then free for others.
 //  - Just after an outage no running process is removed, because its links may have been relayed.
 //  - A minority of the members may remove the others only if the launcher does not hear those
 //    either, or if they have not acted within the silence limit.
@@ -80,6 +80,9 @@ class Roster {
   void forget(uint32_t node);
   // The user has taken this node out of the job, so its machine gets no other in its place.
   void retire(uint32_t node);
+  // Asks all processes to end the job. Machines that leave are no longer dismissed, because a
+  // scheduler that has signalled all tasks may kill the launcher when the first one exits.
+  void stop(int signal);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
   // The nodes of the machines that have come and gone since the last call.
   std::vector<uint32_t> take_added_nodes() { return place_nodes(usable_machines(), max_nodes_); }
@@ -130,6 +133,7 @@ class Roster {
   bool is_member(const Process& process) const;
   bool runs_member(MachineId machine) const;
   bool runs_process(MachineId machine) const;
+  bool was_evicted(const Machine& machine) const;
   // Places the free nodes below `end`.
   std::vector<uint32_t> place_nodes(std::vector<const Machine*> machines, uint32_t end);
   bool is_taken(const Slot& slot) const;
@@ -158,7 +162,7 @@ class Roster {
   uint32_t max_nodes_ = 0;
   Membership membership_;
   std::optional<Instant> minority_since_;  // its first proposal under this membership
-  bool holds_starts_ = false, has_ended_gracefully_ = false;
+  bool holds_starts_ = false, is_stopping_ = false, has_ended_gracefully_ = false;
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;
   std::set<MachineId> slow_starts_, good_starts_;

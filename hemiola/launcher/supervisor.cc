@@ -139,8 +139,7 @@ class Supervisor {
   void handle_events() {
     if (job_.wait(control_socket_ ? control_socket_->fd() : -1)) {
       policy_.on_signal(job_.signals.first());
-      for (const uint32_t node : processes_)
-        roster_.orders_for_node(node).signal = job_.signals.first();
+      roster_.stop(job_.signals.first());
     }
     if (job_.signals.has_second()) policy_.on_second_signal();
     for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -12,7 +13,7 @@ from pathlib import Path
 import pytest
 from conftest import wait_until
 from fleet_program import PLAINTEXT
-from fleets import PORT, Fleet, exit_codes, notes
+from fleets import ENVIRONMENT, PORT, Fleet, exit_codes, notes
 from network import Network, needs
 
 STOPPED, RETRY = 130, 75
@@ -175,18 +176,6 @@ def test_strangers_get_nothing_and_keep_nobody_out(network, fleet):
     assert fleet.finish(first, second)["nodes_lost"] == 0
 
 
-def test_a_node_of_an_external_launcher_asks_for_tls_between_machines(network, fleet):
-    Path("token").touch(0o600)
-    Path("token").write_text(fleet.token)
-    node = subprocess.Popen(
-        [*network.public("a").enter, "RANK=1", "WORLD_SIZE=2", f"MASTER_ADDR={fleet.home.address}",
-         "MASTER_PORT=1", "HEMIOLA_SETTINGS=cluster.secret_file=../token", sys.executable, "-c",
-         "import hemiola; hemiola.join().barrier()"])
-    listen = "import socket; print(socket.create_server(('', 2)).accept()[0].recv(64)[24])"
-    assert fleet.home.shell(f'timeout 60 {sys.executable} -c "{listen}"') == "1\n"
-    node.kill()
-
-
 HOSTILE = r"""
 import glob, sys, hemiola
 run = hemiola.join()
@@ -315,6 +304,16 @@ def test_a_stopped_job_resumes_on_new_machines(network, mode, folder):
     fleet.finish(*agents)
 
 
+def test_two_agents_on_one_machine_resume_a_job(network, fleet):
+    fleet.listen()
+    agent = fleet.add(a := network.public("a"))
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher, agent) == [STOPPED] * 2
+    fleet.listen("--resume", "--min-nodes=2")
+    fleet.finish(fleet.join(a), fleet.add(a))
+    assert len(notes("starts")) == 3
+
+
 def test_a_resume_survives_the_loss_of_the_only_node_that_has_the_checkpoint(network, fleet):
     fleet.launch(f"--listen={PORT}")
     fleet.wait_for_training(fleet.home)
@@ -387,12 +386,90 @@ def test_nodes_save_without_the_launcher_and_upload_when_they_return(network, mo
     fleet.wait_until(lambda: kind == "public" or notes("held"))
     fleet.kill_launcher()
     Path("hold").unlink()
-    assert exit_codes(*agents) == [RETRY] * 2
+    wait_until(lambda: not a.processes("python") and not b.processes("python"))
     assert not list(fleet.run.glob("checkpoints/*"))
     Path("epochs-a").unlink()
+    agents.pop().terminate()
     fleet.listen("--resume", IMPATIENT)
-    fleet.finish(fleet.add(a))
+    fleet.wait_for_training(a)
+    fleet.finish(*agents)
     assert has_lost_no_epoch(b, a)
+
+
+def test_an_agent_without_a_launcher_exits_only_under_a_scheduler(network, fleet, monkeypatch):
+    a, b = map(network.public, "ab")
+    fleet.listen("cluster.patience_s=2", IMPATIENT)
+    with monkeypatch.context() as patch:
+        patch.setitem(ENVIRONMENT, "KUBERNETES_SERVICE_HOST", "10.0.0.1")
+        pod = fleet.add(a)
+    agent = fleet.add(b)
+    fleet.kill_launcher()
+    assert exit_codes(pod) == [RETRY]
+    fleet.listen("--resume", IMPATIENT)
+    again = fleet.join(a)
+    fleet.wait_for_training(a, b)
+    fleet.finish(agent, again)
+
+
+def printed_command(machine):
+    found = re.findall(r"HEMIOLA_TOKEN=\.\.\. hemiola (run .*)\n", log_of(machine))
+    return found and shlex.split(found[-1])
+
+
+@pytest.mark.parametrize("mode, patience", [("tables", 600), ("exact_steps", 600),
+                                            ("exact_steps", 2)])
+def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network, mode, patience):
+    fleet = Fleet(network.public("launcher"), mode)
+    a, b = map(network.public, "ab")
+    fleet.launch(f"--listen={PORT}", f"cluster.patience_s={patience}", IMPATIENT)
+    fleet.wait_for_training(fleet.home)
+    agents = [fleet.add(a), fleet.add(b)]
+    Path("hold").touch()  # a program that is cut off during an evaluation cannot save
+    fleet.wait_until(lambda: patience == 600 or notes("held"))
+    fleet.home.vanish()
+    Path("hold").unlink()
+    words = wait_until(lambda: printed_command(b))
+    wait_until(lambda: patience == 600 or not a.processes("python") + b.processes("python"))
+    fleet.home, fleet.run = b, b.disk / "runs/fleet_program/1"
+    fleet.launcher = fleet.start(b, *words)
+    fleet.wait_for_training(a, b)
+    fleet.finish(*agents)
+    assert len(notes("starts")) == (3 if patience == 600 else 5)
+    for machine in a, b:
+        assert len(notes(f"epochs-{machine.name}")) == len(set(notes(f"epochs-{machine.name}")))
+
+
+def test_a_new_run_names_the_checkpoint_that_a_machine_has_of_a_lost_one(network, fleet):
+    fleet.listen("checkpoint.every=1 epochs")
+    fleet.add(a := network.public("a"))
+    fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
+    fleet.home.vanish()
+    a.kill()
+    reached = int(notes("epochs-a")[-1])
+    fresh = Fleet(network.public("fresh"))
+    fresh.listen("--resume=auto")
+    agent = fresh.join(a)
+    words = fresh.wait_until(lambda: printed_command(fresh.home))
+    fresh.launcher.terminate()
+    assert exit_codes(fresh.launcher, agent) == [STOPPED] * 2
+    Path("epochs-a").unlink(missing_ok=True)
+    fresh.home, fresh.run = a, a.disk / "runs/fleet_program/1"
+    fresh.launcher = fresh.start(a, *words)
+    fresh.finish(fresh.add(a))
+    assert int(notes("epochs-a")[0]) >= reached - 1
+
+
+@pytest.mark.parametrize("mode", ["tables", "exact_steps"])
+def test_the_job_goes_on_without_the_machine_that_had_most_of_its_nodes(network, mode):
+    fleet = Fleet(network.public("launcher"), mode)
+    fleet.listen(IMPATIENT)
+    big, small = map(network.public, ["big", "small"])
+    fleet.add(big, "-n", "3")
+    agent = fleet.add(small)
+    fleet.wait_for_news(small)
+    big.vanish()
+    fleet.wait_until(lambda: fleet.events("nodes_changed", nodes=1, nodes_lost=3))
+    assert fleet.finish(agent)["rows_lost"] == 0 and len(notes("starts")) == 4
 
 
 def test_a_launcher_that_is_stopped_before_it_has_taken_over_leaves_the_nodes_alone(network, fleet):

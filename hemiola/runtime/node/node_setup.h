@@ -16,8 +16,6 @@ struct NodeSetup {
   Flags flags;
   std::shared_ptr<EventStream> events;
   bool leads_fleet = false;  // this is the launcher of a job on several machines
-  // The run continues from a machine's copy of it, and other machines may have a newer state.
-  bool continues_from_copy = false;
 
   const EngineConfig& engine() const { return settings.config(); }
   // How messages name an injected fault: by a frontend's option, or else by the field of Config.

@@ -48,11 +48,6 @@ void require_same_checkpoint_folder(const NodeSetup& setup) {
       ErrorCode::incompatible);
 }
 
-bool is_machines_copy(const std::string& folder) {
-  return is_there(folder + "/lock") &&
-         fs::canonical(folder).parent_path().filename() == fs::path(kJoinedRuns).filename();
-}
-
 // The manifest comes last, so that the copy counts only when it is complete.
 void copy_checkpoint(const GoodCheckpoint& checkpoint, const std::string& folder) {
   const fs::path from = checkpoint.path, to = folder / from.filename();
@@ -80,7 +75,6 @@ RunFolder continue_from_copy(NodeSetup& setup, const std::string& copy, const st
     if (newest) copy_checkpoint(*newest, own);
   }
   if (has_checkpoint_since(own, 0)) flags.resume = checkpoint_to_resume(setup, "", *setup.events);
-  setup.continues_from_copy = true;
   return folder;
 }
 
