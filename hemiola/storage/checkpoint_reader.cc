@@ -149,7 +149,7 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
     if (!spec(t).sparse()) match_rows(t);
     matches_any_row = matches_any_row || !tables_[t].match.matches_no_rows();
   }
-  if (!matches_any_row) {
+  if (!matches_any_row && !tables_.empty()) {
     throw Error("the checkpoint belongs to other data: it has none of the rows of table `" +
                     spec(0).name + "`",
                 ErrorCode::incompatible);

@@ -224,7 +224,7 @@ bool has_right_checksum(std::string_view text) {
 
 void check(const Manifest& m, bool part, const JsonReader& f) {
   std::set<std::string> names;
-  if (m.tables.empty()) f.fail("it has no tables");
+  if (m.tables.empty() && m.sequence == 0) f.fail("it has no tables");
   if (m.nodes == 0 || m.workers == 0 || m.planned_workers == 0 || m.nodes > kMaxNodes ||
       m.workers > kMaxWorkers || m.planned_workers > kMaxNodes * kMaxWorkers) {
     f.fail("its number of nodes or workers is out of range");

@@ -38,6 +38,8 @@ ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folde
                 "train.save is false)");
   }
   manifest_ = read_manifest(folder_);
+  if (manifest_.tables.empty())
+    throw Error(folder_ + " is a checkpoint of a job without tables, not a model");
   if (manifest_.averages) {
     throw Error(folder_ +
                 " is a checkpoint with the replicas of workers, not a model; finish the run "

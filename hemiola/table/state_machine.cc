@@ -130,8 +130,9 @@ void TableStateMachine::Parts::take_sections() {
 
 bool TableStateMachine::Parts::handle(table::ReceivedSection section) {
   using table::Section;
-  if (section.table.value >= services_.size()) return false;
-  if (recovery_) return recovery_->handle(std::move(section));
+  // The sections of clocks and barriers belong to no table, and also occur in a job without any.
+  const bool has_table = section.table.value < services_.size();
+  if (recovery_) return has_table && recovery_->handle(std::move(section));
   switch (section.kind) {
     case Section::mark:
     case Section::progress:
@@ -146,7 +147,7 @@ bool TableStateMachine::Parts::handle(table::ReceivedSection section) {
       if (++replicated_nodes_ == context_.place.nodes) context_.out->notify(RebalanceReady{});
       return true;
     default:
-      return services_.use(section.table.value).handle(section);
+      return has_table && services_.use(section.table.value).handle(section);
   }
 }
 

@@ -8,6 +8,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 #include "tests/steps/training.h"
 #include "tests/support/seeds.h"
 
@@ -92,6 +93,8 @@ TEST_F(ExactCheckpoints, A_job_resumes_in_mid_epoch_from_a_checkpoint_requested_
   expect_same_as_one_worker(resumed, {});
   EXPECT_EQ(resumed.seen.front().hashes.count("step 6"), 0u);
   EXPECT_EQ(resumed.seen.front().hashes.count("step 8"), 1u);
+  const auto last = newest_good(folder_.path("run/checkpoints"), [](const std::string&) {});
+  EXPECT_TRUE(last.value().manifest.tables.empty());
 }
 
 // Draws jobs of exact or local steps in which one node gets into trouble after a random step.

@@ -38,6 +38,13 @@ void require_position(const Manifest& manifest, const std::string& path) {
       ErrorCode::incompatible);
 }
 
+// Version 0.3 gave a job without tables one called "none", which holds a single float.
+void drop_placeholder_table(Manifest& manifest) {
+  if (manifest.tables.size() != 1) return;
+  const StoredTable& table = manifest.tables[0];
+  if (table.name == "none" && table.rows == 1 && table.row_length() == 1) manifest.tables.clear();
+}
+
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
                                 const std::string& path) {
   const auto stored = checkpoint.program_state();
@@ -81,6 +88,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   const Description& description = declared.description();
   const bool is_checkpoint = manifest.sequence > 0;
   if (is_checkpoint) require_position(manifest, path);
+  if (is_checkpoint && declared.tables().empty()) drop_placeholder_table(manifest);
   const bool other_data = manifest.data != description.data_digest;
   const ResumeChoice choice =
       description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
@@ -114,7 +122,7 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                          ? ""
                          : counted(manifest.nodes, "node") + " wrote it, " +
                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
-  if (borrows_replicas) return {RestoreScope::all, note};
+  if (borrows_replicas || manifest.tables.empty()) return {RestoreScope::all, note};
   if (!config.sync.averages()) {
     if (manifest.averages) note = "the mean of its replicas becomes the tables' rows";
     return {RestoreScope::all, note};

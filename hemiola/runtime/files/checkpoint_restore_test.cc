@@ -207,6 +207,7 @@ TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
     Manifest manifest{
         .nodes = writer.nodes(), .workers = writer.workers(), .averages = writer.averages()};
     manifest.sequence = 1;
+    manifest.tables.resize(1);
     for (const auto& [key, value] : writer.values()) manifest.settings[key] = value;
     return resume_plan(manifest, settings_of({.settings = now}).config());
   };

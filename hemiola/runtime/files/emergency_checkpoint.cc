@@ -99,19 +99,11 @@ bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFl
   return decode_state_note(manifest.program_note).open.step >= steps;
 }
 
-// The only table of a program with steps is the placeholder of Declarations::close().
 void write_state(const std::string& path, const ProgramState& state, Manifest& manifest) {
-  StoredTable& table = manifest.tables.at(0);
-  float zero = 0;
-  const ShardContent row({.name = table.name, .rows = 1, .row_length = 1},
-                         {{.rows = 1, .row_length = 1, .chunks = {&zero}, .key_step = 1}});
-  const auto shard = std::make_shared<ShardFile>(path + "/" + shard_name(table.name, 0), disk());
   const auto file = std::make_shared<ProgramStateFile>(path + "/" + state.file, disk());
   Background writer(2, 1 << 20);
-  ShardFile::send(shard, row, writer);
   ProgramStateFile::send(file, state.parts, writer);
   writer.wait();
-  table.shards = {{shard->finish(), 1}};
   manifest.program_file = file->finish();
   manifest.program_note = state.note;
 }

@@ -298,7 +298,7 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   generation.has_initial_values = !membership.begun && !resumed_;
   generation.joined_running_job = joined_running_job_;
   generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
-  if (setup_.config.saves_model && setup_.config.writes_files && declared().has_model()) {
+  if (setup_.config.saves_model && setup_.config.writes_files && !declared().tables().empty()) {
     const Description& description = declared().description();
     const auto& store = attachment_.sending_store;
     saver_ = std::make_unique<ModelSaver>(

@@ -91,8 +91,6 @@ void revise_settings(NodeSetup& setup, const EngineSettings& revised) {
   config.values = revised.values();
 }
 
-uint32_t state_machines_of(const EngineConfig& config) { return config.sync.averages() ? 2 : 1; }
-
 std::string shared_settings_text(const EngineConfig& config) {
   std::string text;
   for (const auto& [key, value] : config.values) {
@@ -109,7 +107,7 @@ ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t
   options.survives_failures = config.survives();
   if (options.survives_failures) options.on_silence = OnSilence::remove;
   options.max_nodes = config.max_nodes();
-  options.state_machines = state_machines_of(config);
+  options.state_machines = 1;  // until Declarations::state_machines() is known
   return options;
 }
 

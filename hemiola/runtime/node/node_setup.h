@@ -35,8 +35,6 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
 // Takes only sync.* from `revised`. References to the settings stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
-// For ClusterOptions::state_machines: how many must report ready before training starts.
-uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string shared_settings_text(const EngineConfig& config);
 // The options common to real and simulated nodes. `instance` tells a node's processes apart.

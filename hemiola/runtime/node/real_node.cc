@@ -360,7 +360,7 @@ void RealNode::on_ready(const std::exception* failure) {
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),
                  .examples = description.examples,
-                 .state_machines = state_machines_of(setup_.engine())});
+                 .state_machines = node_->declared().state_machines()});
     if (is_alone()) start_loop();
   } catch (const std::exception& error) {
     refuse(error);

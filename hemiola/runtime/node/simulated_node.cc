@@ -52,6 +52,7 @@ SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> w
       if (worker->failure) std::rethrow_exception(worker->failure);
     }
     options.cluster.job_summary += node_.declared().text();
+    options.cluster.state_machines = node_.declared().state_machines();
     auto cluster = std::make_unique<StoppableCluster>(options.cluster, setup.config.stop);
     node_.attach(*core_, *cluster, std::move(options.attachment));
     core_->add(StateMachineId::cluster, std::move(cluster));

@@ -16,7 +16,7 @@ class SharedTables final : public SharedState {
   SharedTables(TableSet& tables, const Declarations& declared, WorkerPort& port,
                const StepCost& cost, std::function<void(size_t)> after_step)
       : declared_(declared),
-        worker_(port.worker()),
+        port_(port),
         clocks_unknown_(tables.ticks_send_no_messages()),
         client_(tables, port),
         params_(client_, port, cost, std::move(after_step)) {}
@@ -24,18 +24,24 @@ class SharedTables final : public SharedState {
   Parameters& training() override { return params_; }
   Parameters& evaluation() override { return params_; }
   Client* client() override { return &client_; }
-  void barrier() override { client_.barrier(); }
+  void barrier() override {
+    if (!declared_.tables().empty()) return client_.barrier();
+    const Instant start = port_.now();
+    client_.barrier();
+    idle_ = idle_ + (port_.now() - start);
+  }
   void run_hooks(Hook::When when) override {
     for (const DeclaredHook& hook : declared_.hooks()) {
       for (uint32_t round = 0; hook.when == when && round < hook.rounds; ++round) {
-        hook.action({when, round, worker_.value, client_.tables().place().workers()}, params_);
-        client_.barrier();
+        hook.action({when, round, port_.worker().value, client_.tables().place().workers()},
+                    params_);
+        barrier();
       }
     }
   }
   void begin_pass(uint32_t pass) override { client_.begin_pass(pass); }
   void end_pass() override {
-    client_.barrier();
+    barrier();
     run_hooks(Hook::When::epoch);
     gathered_ = false;
   }
@@ -62,7 +68,7 @@ class SharedTables final : public SharedState {
     return all;
   }
   Duration waited() const override {
-    Duration sum;
+    Duration sum = idle_;
     for (const TableStats& t : client_.stats()) sum = sum + t.wait_rows + t.wait_clock;
     return sum;
   }
@@ -71,9 +77,10 @@ class SharedTables final : public SharedState {
 
  private:
   const Declarations& declared_;
-  const WorkerId worker_;
+  WorkerPort& port_;
   const bool clocks_unknown_;
   bool gathered_ = false;  // whether the model was gathered since the last pass
+  Duration idle_;          // at barriers, if there is no table whose statistics count that time
   Client client_;
   TableParameters params_;
 };

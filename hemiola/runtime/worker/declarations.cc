@@ -52,7 +52,7 @@ void require_known_tables(const char* key, const std::map<std::string, T>& by_ta
     }
     if (found) continue;
     throw Error(fmt::format("`{}` names `{}`, but the tables of model {} are: {}", key, name,
-                            declared.description().kind, known));
+                            declared.description().kind, known.empty() ? "(no tables)" : known));
   }
 }
 
@@ -356,9 +356,6 @@ void Declarations::close() {
                             why_on_parameter_server(table.spec), config_.sync.scheme->name(),
                             scheme_can_borrow() ? " in a program without a replica" : ""));
   }
-  has_model_ = !tables_.empty();
-  // Clocks and barriers are implemented by the tables, so a job needs at least one table.
-  if (!has_model_) add_table("none", {.rows = 1});
   closed_ = true;
 }
 
@@ -385,7 +382,7 @@ JobData Declarations::job_data() const {
 }
 
 bool Declarations::trains_tables() const {
-  if (exact_steps_ || averages_tables()) return false;
+  if (tables_.empty() || averages_tables()) return false;
   return !borrows_replicas() || tables_.size() > replicas_.size();
 }
 
@@ -470,7 +467,7 @@ std::vector<TableOptions> Declarations::table_options() const {
 
 std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
                                                         std::vector<BorrowedMemory> memory) const {
-  if (!config_.sync.averages()) return nullptr;
+  if (!borrows_replicas() && !averages_tables()) return nullptr;
   AverageOptions options = config_.sync.average;
   options.edges = edges_of_topology(options.topology);
   options.seed = config_.seed;

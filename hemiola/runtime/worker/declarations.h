@@ -59,8 +59,7 @@ class Declarations {
   void add_exact_steps(const ExactModel& model);
   void describe(Description description);
   void require_open(const std::string& what) const;
-  // Throws Error if the declarations do not fit together. A program without tables gets a
-  // placeholder named "none".
+  // Throws Error if the declarations do not fit together.
   void close();
 
   const std::vector<DeclaredTable>& tables() const { return tables_; }
@@ -76,13 +75,15 @@ class Declarations {
 
   std::vector<TableSpec> specs() const;
   JobData job_data() const;
-  // Whether a table or replica was added. REQUIRES: close() was called.
-  bool has_model() const { return has_model_; }
   // Whether the job can never have another worker.
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
   // An averaging scheme works either on the program's own arrays, or on copies of the tables.
   bool borrows_replicas() const { return scheme_can_borrow() && !replicas_.empty(); }
-  bool averages_tables() const { return config_.sync.averages() && !borrows_replicas(); }
+  bool averages_tables() const {
+    return config_.sync.averages() && !borrows_replicas() && !tables_.empty();
+  }
+  // For ClusterOptions::state_machines: the tables', and that of the replicas if there are any.
+  uint32_t state_machines() const { return borrows_replicas() || averages_tables() ? 2 : 1; }
   // If not, the node's tables serve only for saving and barriers.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
@@ -98,7 +99,7 @@ class Declarations {
 
   // Throws Error if a setting names an unknown table.
   std::vector<TableOptions> table_options() const;
-  // Null if the scheme does not average. `memory` has each local worker's borrowed_memory().
+  // Null if nothing is averaged. `memory` has each local worker's borrowed_memory().
   std::unique_ptr<ReplicaSet> make_replicas(const Place& place,
                                             std::vector<BorrowedMemory> memory) const;
   BorrowedMemory borrowed_memory() const;  // the program's arrays that hold this worker's replicas
@@ -122,7 +123,6 @@ class Declarations {
   uint64_t digest_of_exact_model_ = 0;
   Description description_;
   std::string text_;
-  bool has_model_ = false;
   bool closed_ = false;
 };
 

@@ -175,8 +175,9 @@ std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> value
 }
 
 WorkerTotals WorkerGeneration::totals() {
-  // Under an averaging scheme, this is the time spent waiting for others at the ends of passes.
-  const Duration at_pass_ends = node.replicas ? state->waited() - state->averaged() : Duration{};
+  // The time spent waiting for others at the ends of passes, unless the tables' statistics have it.
+  const bool waits_in_tables = !node.replicas && node.tables.size() > 0;
+  const Duration at_pass_ends = waits_in_tables ? Duration{} : state->waited() - state->averaged();
   WorkerTotals own;
   own.tables.tables = state->stats();
   own.time.compute =

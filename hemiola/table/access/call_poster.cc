@@ -87,6 +87,7 @@ void CallPoster::wait(TableCall& call, TableId table, Duration TableStats::*kind
   if (call.is_done() && call.error.empty()) return;
   const Instant since = port_.now();
   port_.wait(call);
+  if (stats_.empty()) return;  // a barrier in a job without tables
   const Duration waited = port_.now() - since;
   TableStats& stats = stats_[table.value];
   stats.*kind = stats.*kind + waited;
