@@ -81,7 +81,8 @@ BANNED_CALLS = [
     ("a socket", r"(?<!\w)::socket\(|\bepoll_create1?\(",
      r"hemiola/net/", "only net/ opens sockets"),
     ("an environment variable", r"\b(secure_)?getenv\b|\bsetenv\b",
-     r"apps/cli/program\.cc|hemiola/(control|agent)/", "read it in cli/program.cc and pass an option"),
+     r"apps/cli/program\.cc|hemiola/(control|agent)/",
+     "read it in cli/program.cc and pass an option"),
 ]
 
 # Headers that are slow to compile. Only one source file per folder may include each of them.
@@ -120,7 +121,8 @@ EXCEPTIONS = {
     "hemiola/average/state_machine.cc":
         "tested in a job: tests/averaging/average_mean_test.cc",
     "hemiola/cluster/failures/link_monitor.cc": "a part of the state machine: scenario_test.cc",
-    "hemiola/cluster/membership/membership_planner.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/membership/membership_planner.cc":
+        "a part of the state machine: scenario_test.cc",
     "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",

@@ -76,7 +76,7 @@ TEST(CommandLine, The_arguments_of_train_may_come_in_any_order) {
   EXPECT_EQ(c.config.folder, "runs/x");
   EXPECT_TRUE(c.config.output.quiet);
   EXPECT_EQ(c.overrides, (std::vector<std::string>{"sync.scheme=ssp(3)", "train.epochs=2",
-                                                   "cluster.nodes=4", "cluster.workers=2"}));
+                                                   "cluster.workers=2", "cluster.nodes=4"}));
 }
 
 TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {

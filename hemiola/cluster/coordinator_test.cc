@@ -28,6 +28,7 @@ class CoordinatorTest : public testing::Test {
       if (s.kind == Kind::membership && s.to == NodeId{0}) membership = decode_membership(s.body);
       all.push_back(std::to_string(s.to.value) + ": " + describe(s.kind, s.body));
     }
+    if (!out_.proposals.empty()) all.emplace_back("store: membership");
     out_.clear();
     if (membership) coordinator_.lead(*membership, {}, now_, now_, out_);
     return all;
@@ -79,10 +80,8 @@ TEST_F(CoordinatorTest, A_spare_node_does_not_take_the_place_of_one_that_has_yet
   options_.survives_failures = true;
   options_.max_nodes = 3;
   join(0, 1);
-  join(2, 3);
-  EXPECT_TRUE(out_.proposals.empty());
-  join(1, 2);
-  EXPECT_EQ(out_.proposals.size(), 1u);
+  EXPECT_EQ(join(2, 3), Lines{});
+  EXPECT_EQ(join(1, 2), Lines{"store: membership"});
 }
 
 TEST_F(CoordinatorTest, Work_starts_only_when_all_nodes_are_ready) {

@@ -99,7 +99,10 @@ void Blame::on_end(const ProcessState& p, bool is_proven, Instant started, Insta
   // A process may exit long after its report, and must not hide what has happened since.
   if (is_proven && p.is_fault() && ended >= last_other_end_) {
     last_fault_ = std::max(last_fault_, ended);
-    ++faults_in_a_row_;
+    // Nodes that one machine of a fleet loses to a signal may all be victims of its hardware.
+    const bool has_same_cause = p.signal != 0 && !p.host.empty() && faults_in_a_row_ > 0 &&
+                                victim_ && victim_->host == p.host;
+    if (!has_same_cause) ++faults_in_a_row_;
   } else if (is_proven && ended >= std::max(last_fault_, last_other_end_)) {
     last_other_end_ = ended;
     faults_in_a_row_ = 0;

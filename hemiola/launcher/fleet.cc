@@ -226,7 +226,8 @@ void Fleet::end(JobPolicy::Result& result) {
   const bool lacks_machines =
       result.exit_code == kRetryStatus
           ? std::ranges::count(result.failures, ErrorCode::disk_full, &RunFailed::code) == 0
-          : result.exit_code == kStoppedEarlyStatus && roster_.has_lost_member();
+          : result.exit_code == kStoppedEarlyStatus &&
+                (roster_.has_lost_member() || roster_.has_lost_first_node());
   result.was_false_start = config_.survives() && roster_.has_lost_first_node();
   if (config_.survives() && !has_succeeded && !result.was_false_start &&
       roster_.defer_unready_machines()) {

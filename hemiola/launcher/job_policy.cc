@@ -229,7 +229,8 @@ JobPolicy::Result::Restart JobPolicy::restart() const {
     const bool may_be_accident = options_.nodes == 1 && has_begun_ && any([](const auto& p) {
                                    return !p.report.outcome && p.exit_code > 128;
                                  });
-    return options_.replaces_only_node && may_be_accident ? only_from_checkpoint : no;
+    if (!options_.replaces_only_node || !may_be_accident) return no;
+    return options_.survives ? yes : only_from_checkpoint;
   }
   if (any([](const auto& p) { return p.reported(ErrorCode::state_lost); })) return yes;
   if (has_failed_ || any([](const auto& p) { return p.ending() == Ending::failed; })) return no;

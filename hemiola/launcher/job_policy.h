@@ -42,7 +42,7 @@ class JobPolicy {
     uint32_t nodes = 1;    // at the start
     bool survives = true;  // the job can continue without a node
     Duration patience, hang_limit;
-    bool replaces_only_node = false;  // from its checkpoint, if a signal has ended it
+    bool replaces_only_node = false;  // if a signal has ended it
   };
 
   struct Actions {

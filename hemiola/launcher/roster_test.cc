@@ -338,15 +338,14 @@ class ModelFleet {
   }
 
   void consult_policy() {
-    for (const uint32_t node : roster_->take_removed_nodes()) policy_->on_removed(node);
     const auto states = roster_->processes();
-    const auto actions = policy_->update(states, roster_->membership(), now_);
     for (const ProcessState& state : states) {
       if (!state.running) roster_->forget(state.node);
     }
+    for (const uint32_t node : roster_->take_removed_nodes()) policy_->on_removed(node);
+    const auto actions = policy_->update(states, roster_->membership(), now_);
     for (const uint32_t node : actions.kill) roster_->orders_for_node(node).kill = true;
     for (const uint32_t node : actions.start) start(node, true);
-    for (const uint32_t node : roster_->take_removed_nodes()) policy_->on_removed(node);
     if (!policy_->has_begun() || policy_->is_ending() || sabotage_ == Sabotage::no_added_nodes)
       return;
     for (const uint32_t node : roster_->take_added_nodes()) {

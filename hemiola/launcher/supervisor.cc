@@ -109,10 +109,11 @@ class Supervisor {
     std::vector<ProcessState> states;
     for (auto& [node, state] : std::exchange(failed_starts_, {})) states.push_back(state);
     for (const ProcessState& state : roster_.processes()) states.push_back(state);
-    const JobPolicy::Actions actions = policy_.update(states, roster_.membership(), steady_now());
     for (const ProcessState& state : states) {
-      if (!state.running) record_end(state);
+      if (!state.running) record_end(state);  // which may set its node aside
     }
+    for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);
+    const JobPolicy::Actions actions = policy_.update(states, roster_.membership(), steady_now());
     for (const std::string& notice : actions.notices) print_notice(notice);
     for (const uint32_t node : actions.kill) roster_.orders_for_node(node).kill = true;
     for (const uint32_t node : actions.start) start_node(node, true);
@@ -142,9 +143,7 @@ class Supervisor {
       roster_.stop(job_.signals.first());
     }
     if (job_.signals.has_second()) policy_.on_second_signal();
-    for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);
     consult_policy();
-    for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);  // set aside
     if (config_.survives() && policy_.has_begun() && !policy_.is_ending()) {
       for (const uint32_t node : roster_.take_added_nodes()) add_node(node);
     }

@@ -363,6 +363,25 @@ def test_the_only_node_is_replaced_from_its_checkpoint(network, fleet, fault):
     assert notes("epochs-a").count("1") == 1
 
 
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_crash_of_the_only_machine_before_any_checkpoint_does_not_end_the_job(network, nodes):
+    fleet = Fleet(network.public("launcher"))
+    fleet.listen()
+    agent = fleet.add(a := network.public("a"), "-n", str(nodes))
+    for pid in a.processes("python"):
+        os.kill(pid, signal.SIGSEGV)
+    fleet.wait_until(lambda: len(notes("starts")) >= 2 * nodes)
+    fleet.finish(agent)
+
+
+def test_a_job_of_one_node_waits_for_a_new_machine_when_its_own_leaves(network, fleet):
+    fleet.listen("--max-nodes=1")
+    (first := fleet.add(a := network.public("a"))).terminate()
+    assert exit_codes(first) == [STOPPED]
+    fleet.finish(fleet.add(b := network.public("b")))
+    assert has_lost_no_epoch(a, b)
+
+
 def test_all_machines_vanish_and_a_new_one_continues(network, fleet):
     a, b, c = map(network.public, "abc")
     fleet.listen("checkpoint.every=2 epochs", IMPATIENT)
