@@ -105,7 +105,7 @@ def test_a_built_in_model_trains_and_resumes_without_a_shared_disk(on_own_disk):
     assert [hm.load("r").summary[key] for key in ("nodes", "workers")] == [3, 3]
     on_own_disk("train", "r.csv", "train.epochs=4", "--on=ray", "-n", "2", "--events=e", "--resume")
     assert [event["epoch"] for event in events_in("e", "epoch_finished")] == [3, 4]
-    assert len(hm.load("r").vectors("users")[0]) == 400
+    assert len(hm.load("r").vectors()[0]) == 400 + 300  # users and items
 
 
 def test_the_output_and_the_files_of_a_script_arrive_without_a_shared_disk(on_own_disk):
