@@ -43,8 +43,6 @@ def repair(fault):
             return
         if fault["kind"] == "freeze":
             os.kill(int(os.readlink(marker)), signal.SIGCONT)
-        if fault["kind"] == "failing_restart":
-            Path("cannot_start").unlink()
         if fault["kind"] == "full_disk":
             Path("disk/filler").unlink()
 

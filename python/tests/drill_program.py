@@ -18,9 +18,15 @@ FAULTS = {
     "exception": lambda: 1 / 0,
     "hang": lambda: time.sleep(1e6),
     "freeze": lambda: os.kill(os.getpid(), signal.SIGSTOP),
-    "failing_restart": lambda: (Path("cannot_start").touch(), FAULTS["kill"]()),
+    "failing_restart": lambda: (spoil_next_starts(), FAULTS["kill"]()),
     "full_disk": lambda: os.system("cat /dev/zero > disk/filler 2> /dev/null"),
 }
+
+
+def spoil_next_starts():
+    """Only two, because the launcher sets a node aside after three such failures."""
+    for number in range(2):
+        Path(f"cannot_start-{number}").touch()
 
 
 class Faults:
@@ -108,7 +114,8 @@ def pytorch(faults):
 MODES = {mode.__name__: mode for mode in (exact_steps, exact_table, pytorch)}
 
 if __name__ == "__main__":
-    if Path("cannot_start").exists():
+    if marker := next(Path().glob("cannot_start-*"), None):
+        marker.unlink()
         raise RuntimeError("no GPU is available")
     plan = json.loads(Path("plan.json").read_text())
     run, read_model = MODES[plan["mode"]](Faults(plan))
