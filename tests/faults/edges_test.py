@@ -278,7 +278,8 @@ def test_a_node_may_fail_while_the_folder_for_temporary_files_is_full(hemiola, d
     wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
     fill(disk)
     os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
-    assert "folder for temporary files: No space left on device" in wait_for_exit(run, 0)
+    wait_for_exit(run, 0)
+    assert hemiola.summary()["survived"]["nodes_lost"] == 1
     assert hemiola.summary()["final"]["metrics"]["missing"] == 0
 
 
