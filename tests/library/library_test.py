@@ -480,11 +480,13 @@ def test_the_tasks_of_a_scheduler_run_a_program_together(here):
     assert here.summary("runs/probe")["nodes"] == 3
 
 
-@pytest.mark.parametrize("rank, size", [("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"),
-                                        ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
-def test_a_program_that_a_scheduler_starts_without_an_agent_names_the_command(here, rank, size):
-    done = subprocess.run(["./ratings", "ratings.tsv"], cwd=here.folder, env={rank: "1", size: "3"},
-                          text=True, capture_output=True, timeout=120)
+@pytest.mark.parametrize("env", [
+    task_environment(1, 3, 29500), {"OMPI_COMM_WORLD_RANK": "1", "OMPI_COMM_WORLD_SIZE": "3"},
+    {"SLURM_PROCID": "1", "SLURM_NTASKS": "3", "SLURM_JOB_ID": "7", "SLURM_JOB_NODELIST": "a"}],
+    ids=["torchrun", "mpirun", "srun"])
+def test_a_program_that_a_scheduler_starts_without_an_agent_names_the_command(here, env):
+    done = subprocess.run(["./ratings", "ratings.tsv"], cwd=here.folder, env=env, text=True,
+                          capture_output=True, timeout=120)
     assert done.returncode == 1 and "hemiola run" in done.stderr, done.stderr
     assert not (here.folder / "runs").exists()
 
