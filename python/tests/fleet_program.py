@@ -3,6 +3,7 @@
 Only the test's notes are in the folder NOTES, which all machines see.
 """
 
+import os
 import socket
 import sys
 import time
@@ -38,6 +39,7 @@ def epochs(run):
         trained["epochs"] = epoch + 1
         run.sum(np.frombuffer(PLAINTEXT * 100) * (run.id == 0))
         note(f"epochs-{socket.gethostname()}", epoch + 1)
+        note("processes", f"{os.getpid()},{epoch + 1}")
         if run.sum(int(sys.argv[3:] == [str(epoch + 1)] or Path(sys.argv[2], "finish").exists())):
             break
     note("trained", trained["epochs"])

@@ -39,6 +39,7 @@ class Machine:
         assert self._holder.stdout.readline()
         self.enter = ["nsenter", f"--target={self._holder.pid}", "-n", "-m", "-u", "-w",
                       "env", "TMPDIR=/run"]
+        self.enter_disk = [word for word in self.enter if word != "-n"]  # keeps the network
 
     def shell(self, script):
         return subprocess.check_output([*self.enter, "sh", "-ec", script], text=True)
