@@ -14,7 +14,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))  # pytorch/ has a compare.py too
 from compare import ROOT, result  # noqa: E402
 
 NAMESPACES = ["hemiola-slow-0", "hemiola-slow-1"]
