@@ -5,8 +5,8 @@ usage: bench/engine/own_loop.py FOLDER_OF_THE_BUILT_EXAMPLES [--nodes 1 4] [--ru
 
 Both programs read ml-1m as text, hold out a tenth, train 64 factors for 20 epochs by plain SGD,
 evaluate once, and write a checkpoint, the model and a summary. Each run starts in an empty folder.
-The measure is the CPU time of all processes, including the supervisor. The two programs take turns,
-so that other load on the machine affects both.
+The measure is the CPU time of all processes, with the launcher and its agent. The two programs take
+turns, so that other load on the machine affects both.
 """
 
 import argparse

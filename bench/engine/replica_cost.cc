@@ -8,21 +8,20 @@
 // memory is the peak of the resident set beyond the replica itself, in units of the model, for a
 // run that includes an exchange and the exact mean at its end. Each figure is that of the worse
 // node.
-#include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <exception>
+#include <filesystem>
+#include <fstream>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "bench/support/report.h"
+#include "hemiola/control/private_folder.h"
 #include "hemiola/run.h"
 #include "hemiola/unstable/launch.h"
 
@@ -55,6 +54,14 @@ double seconds_of_copy(size_t floats) {
   return best;
 }
 
+Config config_for(const std::string& scheme, const std::string& codec) {
+  return {.nodes = kNodes,
+          .scheme = scheme,
+          .settings = {"sync.compress=" + codec, "cluster.transport=tcp"},
+          .writes_files = false,
+          .output = {.quiet = true}};
+}
+
 Cost train(const Config& config, size_t floats) {
   std::vector<float> model(floats, 0.5f);
   const double bytes_before = peak_bytes();
@@ -76,35 +83,36 @@ Cost train(const Config& config, size_t floats) {
   return {seconds[kTimedSteps / 2], peak_bytes() - bytes_before};
 }
 
-// Returns nothing if a node has failed. Each node writes its entry of `costs`, which is shared.
-std::optional<Cost> measure(const std::string& scheme, const std::string& codec, size_t floats,
-                            Cost* costs) {
+// The arguments are the scheme, the codec, the number of floats, and the file for the node's cost.
+int run_node(const std::vector<std::string>& arguments) try {
+  const Cost cost = train(config_for(arguments[0], arguments[1]), std::stoul(arguments[2]));
+  std::ofstream(arguments[3], std::ios::app)
+      << cost.step_seconds << ' ' << cost.extra_bytes << '\n';
+  return 0;
+} catch (const Error& error) {
+  std::fprintf(stderr, "%s: %s\n", arguments[0].c_str(), error.what());
+  return 1;
+}
+
+// Returns nothing if the job has failed.
+std::optional<Cost> measure(const std::string& scheme, const std::string& codec,
+                            size_t floats) try {
   const PrivateFolder folder;
-  const int port = 20'000 + getpid() % 10'000;  // below those that the system assigns
-  const Config config{
-      .scheme = scheme,
-      .settings = {"sync.compress=" + codec, "cluster.membership_dir=" + folder.path(),
-                   "cluster.rendezvous=tcp:127.0.0.1:" + std::to_string(port)},
-      .writes_files = false,
-      .output = {.quiet = true}};
+  const std::string self = std::filesystem::read_symlink("/proc/self/exe");
+  const std::string costs = folder.path() + "/costs";
+  const LaunchOptions launching{.command = {self, scheme, codec, std::to_string(floats), costs}};
   std::fflush(stdout);
-  for (int node = 0; node < kNodes; ++node) {
-    if (fork() != 0) continue;
-    setenv("RANK", std::to_string(node).c_str(), 1);
-    setenv("WORLD_SIZE", std::to_string(kNodes).c_str(), 1);
-    try {
-      costs[node] = train(config, floats);
-    } catch (const std::exception& error) {
-      std::fprintf(stderr, "%s: %s\n", scheme.c_str(), error.what());
-      _exit(1);
-    }
-    _exit(0);
+  if (launch(config_for(scheme, codec), launching) != 0) return std::nullopt;
+  std::ifstream file(costs);
+  Cost worst;
+  for (Cost cost; file >> cost.step_seconds >> cost.extra_bytes;) {
+    worst = {std::max(worst.step_seconds, cost.step_seconds),
+             std::max(worst.extra_bytes, cost.extra_bytes)};
   }
-  int succeeded = 0;
-  for (int status = 0; wait(&status) > 0;) succeeded += status == 0;
-  if (succeeded < kNodes) return std::nullopt;
-  return Cost{std::max(costs[0].step_seconds, costs[1].step_seconds),
-              std::max(costs[0].extra_bytes, costs[1].extra_bytes)};
+  return worst;
+} catch (const Error& error) {
+  std::fprintf(stderr, "%s: %s\n", scheme.c_str(), error.what());
+  return std::nullopt;
 }
 
 std::string name_of(std::string text) {
@@ -117,21 +125,19 @@ std::string name_of(std::string text) {
 
 int main(int argc, char** argv) {
   using namespace hemiola::bench;
+  if (hemiola::has_supervisor()) return run_node({argv + 1, argv + argc});
   const auto floats = static_cast<size_t>(1e6 * std::max(0.0, argc > 1 ? std::atof(argv[1]) : 25));
   if (floats == 0) return std::puts("usage: replica_cost [MILLIONS OF FLOATS [SCHEME...]]"), 2;
   std::vector<std::string> schemes = {"diloco(8)", "gossip(8)",      "gossip",
                                       "groups",    "backup_workers", "allreduce"};
   if (argc > 2) schemes.assign(argv + 2, argv + argc);
-  void* shared = mmap(nullptr, kNodes * sizeof(Cost), PROT_READ | PROT_WRITE,
-                      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (shared == MAP_FAILED) return std::perror("mmap"), 1;
   const double copy = seconds_of_copy(floats);
   std::printf("Copying the model takes %.1f ms.\n%-16s%-13s%10s%14s\n", 1e3 * copy, "scheme",
               "compression", "step, ms", "extra models");
   bool has_failed = false;
   for (const std::string& scheme : schemes) {
     for (const char* codec : {"none", "quantise(4)"}) {
-      const auto cost = measure(scheme, codec, floats, static_cast<Cost*>(shared));
+      const auto cost = measure(scheme, codec, floats);
       has_failed = has_failed || !cost;
       if (!cost) continue;
       const double models = cost->extra_bytes / static_cast<double>(floats * sizeof(float));

@@ -44,18 +44,16 @@ def jobs(data):
     }
 
 
+def children_of(pid):
+    try:
+        return list(map(int, pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
+    except OSError:
+        return []
+
+
 def nodes_of(launcher):
-    """Returns the process ids of the nodes, given that of their launcher."""
-    found = []
-    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
-        try:
-            fields = stat.read_text().rpartition(")")[2].split()
-            arguments = (stat.parent / "cmdline").read_bytes().split(b"\0")
-        except OSError:
-            continue
-        if int(fields[1]) == launcher and fields[0] != "Z" and b"node" in arguments:
-            found.append(int(stat.parent.name))
-    return found
+    """Returns the process ids of the nodes, oldest first, given that of their launcher."""
+    return [node for agent in children_of(launcher) for node in children_of(agent)]
 
 
 class Job:

@@ -21,14 +21,10 @@ import tempfile
 import time
 from pathlib import Path
 
+from chaos import nodes_of
+
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from compare import ROOT, result  # noqa: E402
-
-
-def nodes_of(launcher):
-    children = [int(pid) for file in Path(f"/proc/{launcher.pid}/task").glob("*/children")
-                for pid in file.read_text().split()]
-    return sorted(pid for pid in children if b"\0node" in Path(f"/proc/{pid}/cmdline").read_bytes())
 
 
 def peak_mb(pid):
@@ -55,7 +51,7 @@ def measure(args, folder):
     with log.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as launcher:
         try:
             wait_for_output(launcher, log, "samples/s", 2)
-            nodes = nodes_of(launcher)
+            nodes = nodes_of(launcher.pid)
             victim = nodes.pop(1)
             before = [peak_mb(pid) for pid in nodes]
             os.kill(victim, signal.SIGKILL)

@@ -135,11 +135,12 @@ def on_cores(topics, nodes):
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
-    arguments = command(topics, 40, "data.train=20news", "cluster.secret_file=secret")
-    rendezvous = {"WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
+    arguments = command(topics, 40, "data.train=20news")
+    # As under torchrun, each node has a task of its own, which can be pinned.
+    job = {"WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port - 1),
+           "HEMIOLA_TOKEN": secrets.token_hex()}
     runs = [subprocess.Popen(["taskset", "-c", str(core), *arguments],
-                             env={**os.environ, **rendezvous, "RANK": str(n)}
-                             if nodes > 1 else None)
+                             env={**os.environ, **job, "RANK": str(n)} if nodes > 1 else None)
             for n, core in enumerate(sorted(os.sched_getaffinity(0))[:nodes])]
     if any([run.wait() for run in runs]):
         sys.exit("a node failed")
@@ -154,8 +155,6 @@ def cores(data, topics):
         sys.exit("this needs two cores")
     compressed = (data / "20news/docword.20news.txt.xz").read_bytes()
     pathlib.Path("20news").write_bytes(lzma.decompress(compressed))
-    pathlib.Path("secret").touch(0o600)
-    pathlib.Path("secret").write_text(secrets.token_hex())
     gain = statistics.median(on_cores(topics, 1) / on_cores(topics, 2) for _ in range(3))
     return result(f"lda_two_cores_{topics}", gain, "x", ">=1.5")
 

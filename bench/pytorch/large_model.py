@@ -97,7 +97,7 @@ def survive(report: Report, millions: int, scheme: str, plain: Event) -> None:
         nodes.wait_until(lambda: nodes.events("step", rank=1, number=KILL_AFTER))
         before = max(excess(plain, event) for event in nodes.events("step"))
         nodes.kill(1)
-        nodes.start(1)
+        nodes.add()
         nodes.wait_for_end()
         (survivor,), (replacement,) = (nodes.events("done", rank=rank) for rank in (0, 1))
         seconds = nodes.summary()["seconds"]

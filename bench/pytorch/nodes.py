@@ -2,16 +2,22 @@
 
 Importing PyTorch for each node would take longer than many of the jobs train. The benchmark's own
 process must not call backward(), because PyTorch cannot fork after that.
+
+Each forked process starts an agent of its own, and takes the place of the node that this agent
+starts. So the nodes talk over TCP, and nothing replaces a killed one unless the benchmark does.
 """
 
 import contextlib
 import ctypes
+import functools
 import json
 import multiprocessing
 import os
 import re
 import secrets
 import signal
+import socket
+import subprocess
 import sys
 import tempfile
 import time
@@ -23,8 +29,10 @@ from typing import Any, NamedTuple, Self
 import hemiola.torch
 import torch
 import torch._dynamo  # the first optimizer of each node would import it
+from hemiola._base.program import PROGRAM
 from jobs import ROOT, TIMEOUT_S, Event, _free_port
 from report import Report
+from worker import log
 
 sys.path.append(str(ROOT / "bench"))  # for the helpers of the benchmarks in other folders
 torch.set_num_threads(1)
@@ -33,11 +41,18 @@ SCHEMES = ["diloco", "gossip", "groups", "backup_workers"]
 DATA = ROOT.parent / "shared/data"
 _PR_SET_PDEATHSIG = 1
 _CLONE_NEWNET = 0x40000000
+# What an agent starts as its node. It hands over its connection to the agent, and waits.
+_STAND_IN = """
+import os, socket, sys
+node = socket.socket(socket.AF_UNIX)
+node.connect(os.environ["NODE_SOCKET"])
+socket.send_fds(node, [os.environb[b"RANK"]], [int(os.environ["HEMIOLA_CONTROL_FD"])])
+sys.exit(0 if node.recv(1) else 1)
+"""
 
 
 class Node(NamedTuple):
     rank: int
-    is_late: bool  # it replaces a failed node, or joins a running job
     settings: Mapping[str, Any]
 
     def join(self, model: torch.nn.Module, optimizer: torch.optim.Optimizer,
@@ -46,11 +61,15 @@ class Node(NamedTuple):
                                   quiet=True, _events_file="engine.jsonl", **options)
 
 
+def _end_with_parent() -> None:
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
 class Nodes:
     """The processes of one job, each of which calls `train`.
 
     `settings` are those of Hemiola. With `namespaces`, each node runs in the network namespace of
-    its rank, and `address` is that of node 0.
+    its rank, and `address` is that of the first namespace, which also has the launcher.
     """
 
     def __init__(self, train: Callable[[Node], None], count: int,
@@ -59,37 +78,39 @@ class Nodes:
         self._train = train
         self._count = count
         self._namespaces = namespaces
-        self._environment = {"WORLD_SIZE": str(count), "MASTER_ADDR": address,
-                             "MASTER_PORT": str(_free_port() - 1)}  # Hemiola takes the next port
+        self._address = f"{address}:{_free_port()}"
+        self._token = secrets.token_hex()
         self._temporary = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
         self._folder = Path(self._temporary.name)
-        self._settings = {"checkpoint.every": "none", **(settings or {})}
-        if count > 1:
-            self._settings |= {"cluster.min_nodes": 1,
-                               "cluster.secret_file": self._folder / "secret",
-                               "cluster.membership_dir": self._folder / "members"}
-        self._processes: dict[int, multiprocessing.Process] = {}
+        self._settings = {"checkpoint.every": "none", "cluster.max_nodes": count,
+                          **(settings or {})}
+        self._processes: list[multiprocessing.Process] = []
 
     def __enter__(self) -> Self:
-        (self._folder / "secret").touch(0o600)
-        (self._folder / "secret").write_text(secrets.token_hex())
-        for rank in range(self._count):
-            self.start(rank, is_late=False)
+        if self._count == 1:
+            self._fork(lambda: self._train_as(0))
+            return self
+        self._fork(self._become_launcher, *self._namespaces[:1])
+        for rank, namespace in enumerate(self._namespaces):
+            self._fork(functools.partial(self._train_under_agent, rank), namespace)
+        for _ in range(self._count - len(self._namespaces)):
+            self.add()
         return self
 
     def __exit__(self, *_: object) -> None:
-        for rank in list(self._processes):
-            self.kill(rank)
+        for process in self._processes:
+            process.kill()
+            process.join()
         self._temporary.cleanup()
 
-    def start(self, rank: int, is_late: bool = True) -> None:
-        node = Node(rank, is_late, self._settings)
-        process = multiprocessing.get_context("fork").Process(target=self._run, args=(node,))
-        process.start()
-        self._processes[rank] = process
+    def add(self) -> None:
+        """Starts another node, which gets the lowest free rank."""
+        self._fork(self._train_under_agent)
 
     def kill(self, rank: int) -> None:
-        process = self._processes.pop(rank)
+        pid = self.events("started", rank=rank)[-1]["pid"]
+        process, = (process for process in self._processes if process.pid == pid)
+        self._processes.remove(process)
         process.kill()
         process.join()
 
@@ -122,26 +143,57 @@ class Nodes:
         self.wait_until(lambda: all(code == 0 for code in self._exit_codes()))
 
     def _exit_codes(self) -> list[int | None]:
-        return [process.exitcode for process in self._processes.values()]
+        return [process.exitcode for process in self._processes]
 
     def _lines_of(self, name: str) -> list[Event]:
         path = self._folder / name
         lines = path.read_text().split("\n")[:-1] if path.exists() else []
         return [json.loads(line) for line in lines]
 
-    def _run(self, node: Node) -> None:
-        os.chdir(self._folder)
-        with open("output", "a") as output:
-            for stream in (sys.stdout, sys.stderr):
-                os.dup2(output.fileno(), stream.fileno())
-        libc = ctypes.CDLL(None, use_errno=True)
-        libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-        if self._namespaces:
-            with open(f"/run/netns/{self._namespaces[node.rank]}") as namespace:
-                if libc.setns(namespace.fileno(), _CLONE_NEWNET) != 0:
-                    raise OSError(ctypes.get_errno(), f"cannot enter {namespace.name}")
-        os.environ.update(self._environment, RANK=str(node.rank))
-        self._train(node)
+    def _fork(self, work: Callable[[], None], namespace: str | None = None) -> None:
+        def run() -> None:
+            os.chdir(self._folder)
+            with open("output", "a") as output:
+                for stream in (sys.stdout, sys.stderr):
+                    os.dup2(output.fileno(), stream.fileno())
+            _end_with_parent()
+            if namespace:
+                with open(f"/run/netns/{namespace}") as file:
+                    if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), _CLONE_NEWNET) != 0:
+                        raise OSError(ctypes.get_errno(), f"cannot enter {file.name}")
+            work()
+
+        self._processes.append(multiprocessing.get_context("fork").Process(target=run))
+        self._processes[-1].start()
+
+    def _become_launcher(self) -> None:
+        settings = [f"{key}={value}" for key, value in self._settings.items()
+                    if not key.startswith("sync.")]  # those depend on the scheme of join()
+        os.execve(PROGRAM, [PROGRAM, "run", "--started-by=the benchmark", f"-n{self._count}",
+                            f"--listen={self._address}", "--out=run", "--events=engine.jsonl",
+                            *settings, sys.executable, "-Sc", _STAND_IN],
+                  os.environ | {"HEMIOLA_TOKEN": self._token})
+
+    def _train_under_agent(self, rank: int | None = None) -> None:
+        """By default, the rank is the number that the launcher gives the node."""
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(path := f"node-{os.getpid()}")
+            listener.listen()
+            agent = subprocess.Popen(
+                [PROGRAM, "join", self._address, sys.executable, "-Sc", _STAND_IN],
+                env=os.environ | {"HEMIOLA_TOKEN": self._token, "NODE_SOCKET": path},
+                preexec_fn=_end_with_parent)
+            stand_in = listener.accept()[0]
+        given_rank, (control,), *_ = socket.recv_fds(stand_in, 16, 1)
+        os.environ["HEMIOLA_CONTROL_FD"] = str(control)
+        self._train_as(int(given_rank) if rank is None else rank)
+        stand_in.send(b"0")
+        sys.exit(agent.wait())
+
+    def _train_as(self, rank: int) -> None:
+        os.environ["RANK"] = str(rank)  # for log()
+        log("started")
+        self._train(Node(rank, self._settings))
 
 
 class Pace:

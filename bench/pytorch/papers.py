@@ -146,7 +146,10 @@ def curve_of(task: Task, case: Case) -> list[Point]:
                {"cluster.max_nodes": NODES}) as nodes:
         if case.disturbance in ("lost", "joining"):
             nodes.wait_until(lambda: nodes.events("epoch_begun", number=task.epochs // 3))
-            (nodes.kill if case.disturbance == "lost" else nodes.start)(last)
+        if case.disturbance == "lost":
+            nodes.kill(last)
+        elif case.disturbance == "joining":
+            nodes.add()
         nodes.wait_for_end()
         if case.disturbance == "joining" and nodes.events("done", rank=last, micro_batches=0):
             raise RuntimeError("the new worker has not taken part in the training")

@@ -116,7 +116,7 @@ def train_torchft(millions: int, node: Node) -> None:
 
     os.environ["GLOO_SOCKET_IFNAME"] = f"veth{node.rank}"
     address, timeout = ADDRESSES[node.rank], timedelta(seconds=60)
-    lighthouse = f"{ADDRESSES[0]}:{os.environ['MASTER_PORT']}"
+    lighthouse = f"{ADDRESSES[0]}:29510"  # any port is free in the namespace
     _server = LighthouseServer(lighthouse, min_replicas=2) if node.rank == 0 else None
     task = LanguageModel(millions, TOKENS, TEXTS)
     meter = Meter(task)

@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "bench/support/report.h"
+#include "hemiola/control/private_folder.h"
 #include "hemiola/run.h"
 #include "hemiola/unstable/events/json_text.h"
-#include "hemiola/unstable/launch.h"
 
 namespace hemiola::bench {
 namespace {

@@ -119,7 +119,7 @@ class Run:
                 command += ["--nodes", str(nodes), "--cost-per-example", f"{1e9 * cost:.2f}ns"]
             before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.time()
             self.stolen = -stolen_seconds()
-            processes = self.start(command, out, 1 if cost else nodes,
+            processes = self.start(command, 1 if cost else nodes,
                                    cores if workers == 1 and not cost else [])
             try:
                 if any(process.wait(timeout) for process in processes):
@@ -151,17 +151,15 @@ class Run:
                 str(workers), "train.save=false", "checkpoint.every=none", *settings]
 
     @staticmethod
-    def start(command, out, nodes, cores):
+    def start(command, nodes, cores):
+        """As under torchrun, each node has a task of its own, which can be pinned."""
         environments = [{}]
         if nodes > 1:
-            with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as secret:
-                secret.write(os.urandom(16).hex())
-            command = [*command, f"cluster.secret_file={secret.name}"]
             with socket.create_server(("127.0.0.1", 0)) as free:
-                port = str(free.getsockname()[1])
-            environments = [{"RANK": str(rank), "WORLD_SIZE": str(nodes),
-                             "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port}
-                            for rank in range(nodes)]
+                port = free.getsockname()[1]
+            job = {"WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1",
+                   "MASTER_PORT": str(port - 1), "HEMIOLA_TOKEN": os.urandom(32).hex()}
+            environments = [job | {"RANK": str(rank)} for rank in range(nodes)]
         pins = [["taskset", "-c", str(core)] for core in cores]
         return [subprocess.Popen([*(pins[rank] if nodes <= len(cores) else []), *command,
                                   "--quiet"], env={**os.environ, **environment})

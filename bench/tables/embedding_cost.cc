@@ -28,6 +28,7 @@
 
 #include "bench/support/report.h"
 #include "hemiola/hemiola.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::bench {
 namespace {
@@ -243,9 +244,6 @@ void measure(Run& run, const Options& options) {
 }
 
 int run_benchmark(const std::vector<std::string>& arguments) {
-  if (arguments.size() == 2 && arguments[0] == "membership-store") {
-    serve_membership_store(arguments[1]);
-  }
   const Options options = parse(arguments);
   const auto setting = [](const std::string& name, double value) {
     return name + "=" + std::to_string(static_cast<uint64_t>(value));
@@ -264,7 +262,7 @@ int run_benchmark(const std::vector<std::string>& arguments) {
   config.settings.insert(config.settings.end(), options.settings.begin(), options.settings.end());
   if (options.nodes > 1 && !has_supervisor()) {
     const std::string self = std::filesystem::read_symlink("/proc/self/exe");
-    LaunchOptions launching{.command = {self}, .program = self};
+    LaunchOptions launching{.command = {self}};
     launching.command.insert(launching.command.end(), arguments.begin(), arguments.end());
     return launch(config, launching);
   }

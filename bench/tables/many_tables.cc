@@ -16,6 +16,7 @@
 
 #include "bench/support/report.h"
 #include "hemiola/hemiola.h"
+#include "hemiola/unstable/launch.h"
 
 namespace hemiola::bench {
 namespace {
@@ -138,7 +139,7 @@ int run_job(const std::vector<std::string>& arguments) {
   for (size_t i = 3; i < arguments.size(); ++i) config.settings.push_back(arguments[i]);
   if (nodes != "1" && !has_supervisor()) {
     const std::string self = std::filesystem::read_symlink("/proc/self/exe");
-    LaunchOptions launching{.command = {self}, .program = self};
+    LaunchOptions launching{.command = {self}};
     launching.command.insert(launching.command.end(), arguments.begin(), arguments.end());
     return launch(config, launching);
   }
@@ -154,8 +155,6 @@ int run_job(const std::vector<std::string>& arguments) {
 int main(int argc, char** argv) {
   using hemiola::bench::run_job;
   const std::vector<std::string> arguments(argv + 1, argv + argc);
-  if (argc == 3 && arguments[0] == "membership-store")
-    hemiola::serve_membership_store(arguments[1]);
   if (argc > 1) return run_job(arguments);
   return std::max({run_job({"2", "1"}), run_job({"2", "2"}), run_job({"1", "1"})});
 }
