@@ -467,8 +467,8 @@ def test_a_new_run_names_the_checkpoint_that_a_machine_has_of_a_lost_one(network
     reached = int(notes("epochs-a")[-1])
     fresh = Fleet(network.public("fresh"))
     fresh.listen("--resume=auto")
-    agent = fresh.join(a)
-    words = fresh.wait_until(lambda: printed_command(fresh.home))
+    agent = fresh.add(a)
+    words = printed_command(fresh.home)
     fresh.launcher.terminate()
     assert exit_codes(fresh.launcher, agent) == [STOPPED] * 2
     Path("epochs-a").unlink(missing_ok=True)
