@@ -34,8 +34,9 @@ void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
 }
 
 bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
-  return membership_changing_ && ask.request.kind != FileRequest::Kind::read &&
-         !links_.contains(ask.to);
+  if (ask.request.kind == FileRequest::Kind::read || links_.contains(ask.to)) return false;
+  const bool server_is_leaving = membership_.has(ask.to) && !membership_.rank_of(ask.to);
+  return membership_changing_ || server_is_leaving;
 }
 
 void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -70,7 +71,6 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
     if (const auto* joining = std::get_if<JoiningThrough>(notice)) set_leader(joining->leader, out);
     if (std::holds_alternative<StopWorkers>(*notice)) {
       membership_changing_ = true;
-      fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
       for (const auto& [id, ask] : pending_) {
         if (delays_membership_change(*ask))
           out.wake_at(StateMachineId::files, now + kFileAnswerTimeout, id);
@@ -80,6 +80,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
     if (membership_changing_)
       fail_requests([&](const auto& at) { return at.first == fired->tag; }, out);
   }
+  fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
   dispatch_requests(out);
 }
 

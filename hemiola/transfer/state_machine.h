@@ -36,7 +36,8 @@ class FileStateMachine : public StateMachine {
   void set_leader(NodeId leader, Outbox& out);
   // The node that kCurrentLeader stands for at present.
   std::optional<NodeId> preferred_peer() const;
-  // An upload fails at once if the membership is changing and there is no link to the server.
+  // Without a link to its server, an upload fails at once if the membership is changing, or if the
+  // server is leaving the job: that node exits without a further generation.
   bool cannot_be_delivered(const AskFile& ask) const;
   // Hands received requests to the threads that wait to serve one.
   void dispatch_requests(Outbox& out);

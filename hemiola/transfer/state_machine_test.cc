@@ -118,6 +118,22 @@ TEST_F(FileStateMachineTest, An_upload_to_a_failed_leader_does_not_delay_a_membe
   EXPECT_EQ(out_.completions, std::vector<Call*>{&sent});
 }
 
+TEST_F(FileStateMachineTest, An_upload_to_a_leaving_node_fails_when_that_node_has_gone) {
+  AskFile before, after;
+  before.to = after.to = kServer;
+  before.request.kind = after.request.kind = FileRequest::Kind::write;
+  Membership membership{Generation{2}, {{kSelf, "", 1, WorkerId{0}}}};
+  membership.leaving = {{kServer, "", 1, WorkerId{0}}};
+  on(PeerUp{kServer, true});
+  on(CallPosted{&before});
+  on(Notice{MembershipChanged{membership}});
+  EXPECT_TRUE(out_.completions.empty());
+  on(PeerLost{kServer, "closed"});
+  EXPECT_EQ(out_.completions, std::vector<Call*>{&before});
+  on(CallPosted{&after});
+  EXPECT_EQ(out_.completions, std::vector<Call*>{&after});
+}
+
 TEST_F(FileStateMachineTest, A_request_that_comes_twice_is_served_once) {
   receive(kOther, Kind::ask_file, request(5));
   receive(kOther, Kind::ask_file, request(5));
