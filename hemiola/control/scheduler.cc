@@ -69,9 +69,12 @@ void locate_slurm(const VariableReader& in, SchedulerTask& task) {
   task.job = fmt::format("{}.{}", job, step);
 }
 
-// MPI does not say where rank 0 is.
+// MPI does not say where rank 0 is. Open MPI's step of Slurm lacks the machine that runs mpirun.
 void locate_mpi(const VariableReader& in, SchedulerTask& task) {
-  if (in.has("SLURM_JOB_NODELIST")) locate_slurm(in, task);
+  if (in.has("SLURM_JOB_NODELIST")) {
+    locate_slurm(in, task);
+    if (in.has("OMPI_COMM_WORLD_RANK")) task.host = first_host(in.text("SLURM_JOB_NODELIST"));
+  }
   if (!in.has("PMIX_NAMESPACE")) return;
   task.job = in.text("PMIX_NAMESPACE");
   task.port = port_of(hash_bytes(task.job));
@@ -178,7 +181,7 @@ std::optional<SchedulerTask> find_task(const Environment& environment) {
   return task;
 }
 
-void refuse_several_ranks(const Environment& environment) {
+void refuse_descendant_of_node(const Environment& environment) {
   const auto size = environment.find("WORLD_SIZE");
   if (environment.contains(kAgentVariable) && size != environment.end() && size->second != "1") {
     throw Error(
@@ -186,15 +189,19 @@ void refuse_several_ranks(const Environment& environment) {
         "the job; let the programs in between keep the descriptor in HEMIOLA_CONTROL_FD open, or "
         "unset WORLD_SIZE to train alone");
   }
+}
+
+void refuse_several_tasks(const Environment& environment) {
   const auto task = find_task(environment);
   if (!task) return;
-  const char* command = task->scheduler == "torchrun" ? "torchrun ... -m hemiola"
+  const char* command = task->scheduler == "torchrun" ? "torchrun --nnodes N ... -m hemiola"
                         : task->scheduler == "Slurm"  ? "srun hemiola"
                                                       : "hemiola";
   throw Error(fmt::format(
       "this program is one of {} tasks of {}, which cannot start a job's nodes by itself; have it "
-      "start one launcher or agent on each machine, as in `{} run -n gpu python train.py`",
-      task->size, task->scheduler, command));
+      "start one launcher or agent on each machine, as in `{} run -n gpu python train.py`; on one "
+      "machine, `hemiola run -n {} python train.py` is enough",
+      task->size, task->scheduler, command, task->size));
 }
 
 bool holds_allocation(const Environment& environment) {

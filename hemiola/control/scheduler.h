@@ -11,9 +11,10 @@ namespace hemiola {
 // (agent/workspace.h), or for a link. A request ends when the node stops sending.
 inline constexpr const char* kAgentVariable = "HEMIOLA_AGENT";
 
-// For a process without an agent. Throws Error if it is one of several, because each would train
-// a model of its own.
-void refuse_several_ranks(const Environment& environment);
+// For a process without an agent. They throw Error if it is one of several, because each would
+// train a model of its own.
+void refuse_descendant_of_node(const Environment& environment);
+void refuse_several_tasks(const Environment& environment);
 
 // Whether a scheduler keeps a machine reserved for as long as this process runs.
 bool holds_allocation(const Environment& environment);

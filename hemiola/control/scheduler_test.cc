@@ -59,6 +59,10 @@ TEST(Scheduler, The_rank_size_and_address_are_found_for_each_scheduler) {
       {kOpenMpi, "Open MPI: 1 of 2, 127.0.0.1:29400"},
       {with(kOpenMpi, {{"OMPI_COMM_WORLD_LOCAL_SIZE", "1"}}), "Open MPI: 1 of 2, :29400"},
       {with(kSlurm, kOpenMpi), "Open MPI: 1 of 2, 127.0.0.1:24567"},
+      {with(with(kSlurm, kOpenMpi), {{"OMPI_COMM_WORLD_LOCAL_SIZE", "1"},
+                                     {"SLURM_STEP_NODELIST", "n08"},
+                                     {"SLURM_STEP_NUM_NODES", "1"}}),
+       "Open MPI: 1 of 2, n07:24567"},
       {with(kSlurm, {{"PMI_RANK", "3"}, {"PMI_SIZE", "4"}}), "PMI: 3 of 4, n07:24567"},
       {{{"PMI_RANK", "0"}, {"PMI_SIZE", "2"}, {"MPI_LOCALNRANKS", "2"}},
        "PMI: 0 of 2, 127.0.0.1:29400"},
@@ -95,9 +99,11 @@ TEST(Scheduler, Errors_name_the_missing_malformed_or_contradictory_variable) {
 }
 
 TEST(Scheduler, One_of_several_processes_may_not_train_alone) {
-  for (const Environment& e : {kSlurm, kTorch, kOpenMpi, with(kTorch, {{kAgentVariable, "/s"}})})
-    EXPECT_THROW(refuse_several_ranks(e), Error);
-  refuse_several_ranks({{"RANK", "0"}, {"WORLD_SIZE", "1"}});
+  for (const Environment& e : {kSlurm, kTorch, kOpenMpi})
+    EXPECT_THROW(refuse_several_tasks(e), Error);
+  refuse_several_tasks({{"RANK", "0"}, {"WORLD_SIZE", "1"}});
+  EXPECT_THROW(refuse_descendant_of_node(with(kTorch, {{kAgentVariable, "/s"}})), Error);
+  refuse_descendant_of_node(kTorch);
 }
 
 TEST(Scheduler, The_first_host_is_extracted_from_a_Slurm_node_list) {

@@ -7,6 +7,7 @@
 #include "hemiola/agent/agent.h"
 #include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/control/run_identity.h"
+#include "hemiola/control/scheduler.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
@@ -123,6 +124,7 @@ std::optional<RunFolder> begin_run(runtime::NodeSetup& setup, const LaunchOption
 }  // namespace
 
 int launch(const Config& config, const LaunchOptions& options) {
+  refuse_descendant_of_node(environment());
   runtime::NodeSetup setup = runtime::setup_of(config_for_command(options.command, config));
   const std::string token = token_for(setup.engine(), options);
   if (options.task && options.task->rank > 0) return run_task(setup.engine(), options, token);

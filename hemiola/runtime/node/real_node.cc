@@ -121,8 +121,6 @@ Node::Driver RealNode::driver_for_node() {
 
 void RealNode::read_startup_message(const Config& config) {
   const StartupMessage& startup = supervisor_->startup_message();
-  std::vector<NamedSetting> settings = startup.settings;
-  settings.push_back({"cluster.nodes", std::to_string(startup.nodes), "the launcher"});
   Config merged = config;
   Output& output = merged.output;
   output.quiet = output.quiet || startup.flags.quiet;
@@ -132,14 +130,15 @@ void RealNode::read_startup_message(const Config& config) {
   output.terminal = startup.flags.terminal && (config.frontend || output.terminal);
   output.colour = startup.flags.colour;
   if (!startup.flags.events_file.empty()) output.events_file = startup.flags.events_file;
-  setup_ = setup_of(merged, settings);
+  setup_ = setup_of(merged, startup.settings);
   setup_.flags = startup.flags;
   place_ = startup.place;
   if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
 void RealNode::begin_alone(const Config& config) {
-  if (!config.frontend) refuse_several_ranks(environment());
+  refuse_descendant_of_node(environment());
+  if (!config.frontend) refuse_several_tasks(environment());
   setup_ =
       setup_of(config, config.frontend ? std::vector<NamedSetting>() : settings_from_environment());
   if (const uint32_t nodes = setup_.engine().max_nodes(); nodes > 1) {
