@@ -224,6 +224,11 @@ JobPolicy::Result::Restart JobPolicy::restart() const {
   using enum Result::Restart;
   const auto any = [this](const auto& holds) { return std::ranges::any_of(unresolved_, holds); };
   if (signal_ != 0 || success_ != Ending::none) return no;
+  // A machine of a fleet may be to blame for a crash at the start, as for a later one.
+  const auto has_crashed_there = [](const auto& p) {
+    return p.is_fault() && p.signal != 0 && !p.host.empty();
+  };
+  if (!has_begun_ && options_.survives && any(has_crashed_there)) return yes;
   if (!options_.survives || blame_.is_common_mistake() || (has_failed_ && has_begun_)) {
     // No second node can show whether a crash was the machine's fault.
     const bool may_be_accident = options_.nodes == 1 && has_begun_ && any([](const auto& p) {

@@ -372,6 +372,19 @@ TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets
   EXPECT_EQ(at(240).kill, std::vector{1u});
 }
 
+TEST(JobPolicy, A_crash_at_the_start_is_tried_again_only_in_a_fleet) {
+  using enum JobPolicy::Result::Restart;
+  for (const std::string host : {"", "rented"}) {
+    FailureHistory history;
+    JobPolicy policy({.nodes = 1}, history);
+    ProcessState p;
+    p.host = host, p.user_program = true, p.running = false;
+    p.signal = SIGSEGV, p.exit_code = 128 + SIGSEGV;
+    policy.update({&p, 1}, {}, Instant{});
+    EXPECT_EQ(policy.result().restart, host.empty() ? no : yes);
+  }
+}
+
 TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_throw_exits_last) {
   FailureHistory history;
   JobPolicy policy({2, true, seconds(600), kHangLimit}, history);

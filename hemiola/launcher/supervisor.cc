@@ -62,6 +62,8 @@ class Supervisor {
     }
   }
 
+  bool has_begun() const { return policy_.has_begun(); }
+
   JobPolicy::Result run() {
     for (const ProcessState& p : roster_.processes()) {
       processes_.insert(p.node);
@@ -290,12 +292,13 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
       print_notice("the job had not begun, and starts again with the machines that are ready");
       continue;
     }
-    if (result.exit_code != kStoppedEarlyStatus)
+    if (result.exit_code != kStoppedEarlyStatus && supervisor.has_begun())
       print_notice("the running nodes no longer have the whole model");
     if (!job.history.allows_restart(has_advanced)) {
       job.listener(RunFailed{
           result.exit_code == kRetryStatus ? ErrorCode::state_lost : ErrorCode::job_failed,
-          fmt::format("the job ends: it has lost its model {} times without a new checkpoint",
+          fmt::format("the job ends: it has {} {} times without a new checkpoint",
+                      supervisor.has_begun() ? "lost its model" : "failed",
                       FailureHistory::kMaxAttemptsWithoutCheckpoint)});
       return result.exit_code;
     }
