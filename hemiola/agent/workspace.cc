@@ -71,6 +71,8 @@ Workspace::Workspace(const Welcome& welcome, MachineId self) {
     began_at_ = ::time(nullptr);
     return;
   }
+  std::error_code is_absent;
+  works_elsewhere_ = !fs::equivalent(".", welcome.working_directory, is_absent);
   for (const std::string& folder :
        {(fs::path(welcome.working_directory) / welcome.run_folder).string(), welcome.run_folder}) {
     if (sees_launcher_files(folder, welcome.mark)) path_ = folder;
@@ -200,7 +202,9 @@ void Workspace::open(const Upload& upload) {
   } else if (sending_version_ != 0 && sending_version_ != sent_versions_[upload.name]) {
     sending_ = upload.has_manifest ? OutgoingFiles::folder(path, upload.name)
                                    : OutgoingFiles::file(path, upload.name, upload.kept);
-    if (upload.needs_copy) sending_->hide_source();
+    // Nobody would look for a result in the working directory of whichever node led at the time.
+    if (upload.needs_copy || (works_elsewhere_ && !relative_to(".", path).empty()))
+      sending_->hide_source();
   }
 }
 
