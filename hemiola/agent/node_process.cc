@@ -79,7 +79,7 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
     throw_errno("watch a node");
   }
   child_end.reset();
-  // If this fails, the process has already ended, and reap() will notice.
+  // If this fails, the process has already ended, and update() will notice.
   send_on_control(control_.get(), bytes.data(), bytes.size());
 }
 

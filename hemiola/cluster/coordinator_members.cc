@@ -194,7 +194,7 @@ void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outb
   logged_wait_ = waited;
   auto unready_nodes = unready();
   if (unready_nodes.empty()) return;
-  const char* detail = " to connect to all other nodes and to get its rows";
+  const char* detail = " to connect to all other nodes and to get the model";
   if (std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); })) {
     std::erase_if(unready_nodes, [&](NodeId n) { return !loading.contains(n); });
     // If all nodes are still loading, none is waiting for another.

@@ -33,8 +33,7 @@ void read_exactly(int fd, void* into, size_t size) {
 
 StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
                                       const LaunchOptions& options) {
-  StartupMessage common{
-      config.named, flags, {}, config.name, config.cluster.nodes, !options.command.empty()};
+  StartupMessage common{config.named, flags, {}, config.cluster.nodes, !options.command.empty()};
   common.place.on_one_machine = options.is_local();
   if (common.user_program && runs_python(options.command)) {
     const char* threads = std::getenv(kThreadCountVariable);
@@ -75,7 +74,7 @@ Bytes encode(const StartupMessage& startup) {
       .put(p.joins_later)
       .put(p.precedes_job)
       .put(p.instance);
-  w.put_text(startup.name).put(startup.nodes).put(startup.user_program);
+  w.put(startup.nodes).put(startup.user_program);
   w.put(static_cast<uint32_t>(startup.environment.size()));
   for (const auto& [name, value] : startup.environment) w.put_text(name).put_text(value);
   return std::move(w).take();
@@ -111,7 +110,6 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   startup.place.joins_later = r.get<bool>();
   startup.place.precedes_job = r.get<bool>();
   startup.place.instance = r.get<uint64_t>();
-  startup.name = r.get_text();
   startup.nodes = r.get<uint32_t>();
   startup.user_program = r.get<bool>();
   for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {

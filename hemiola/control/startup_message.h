@@ -23,7 +23,6 @@ struct StartupMessage {
   std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
   Flags flags;
   NodePlace place;
-  std::string name;    // of the job
   uint32_t nodes = 1;  // how many there are at the start of the job
 
   // These are needed to start the process, which its agent does.

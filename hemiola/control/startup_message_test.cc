@@ -10,7 +10,6 @@ namespace {
 StartupMessage example() {
   StartupMessage startup;
   startup.settings = {{"sync.scheme", "ssp(3)", "job.toml:3"}, {"cluster.nodes", "3", "--nodes"}};
-  startup.name = "ratings";
   startup.nodes = 3;
   startup.user_program = true;
   startup.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
@@ -43,7 +42,6 @@ TEST(StartupMessage, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.settings[0].key, "sync.scheme");
   EXPECT_EQ(decoded.settings[0].text, "ssp(3)");
   EXPECT_EQ(decoded.settings[0].where, "job.toml:3");
-  EXPECT_EQ(decoded.name, "ratings");
   EXPECT_EQ(decoded.nodes, 3U);
   EXPECT_TRUE(decoded.user_program);
   EXPECT_EQ(decoded.environment, startup.environment);

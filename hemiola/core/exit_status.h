@@ -3,8 +3,7 @@
 // 0 means exactly one thing: the job has done all its work, and its model is finite and completely
 // saved. That can be trusted, because:
 //  - workers check the model and save it before they report that they have finished;
-//  - the job fails if lost parameters had to be reset, unless the user allowed that;
-//  - a node that missed the end of the job reads the outcome from the membership store.
+//  - the job fails if lost parameters had to be reset, unless the user allowed that.
 #pragma once
 
 #include "hemiola/core/state_machine.h"
@@ -31,7 +30,7 @@ inline ErrorCode code_of(const JobOver& over) {
   return over.early ? ErrorCode::unavailable : ErrorCode::job_failed;
 }
 
-// For a process that a user or an external launcher has started.
+// For a node that is alone.
 inline int exit_status(const JobOver& over) {
   if (over.ok) return job_finished(over) ? kDoneStatus : kStoppedEarlyStatus;
   const bool again = over.early || over.fenced || exit_code(over.code) == kRetryStatus;

@@ -46,8 +46,7 @@ void LeaveRequests::set_handler(std::function<void(LeaveAsked)> to) {
 
 void LeaveRequests::finish() {
   set_handler([](const LeaveAsked&) {});
-  // The launcher cannot be notified if its commands arrive on the standard input.
-  if (control_ > STDIN_FILENO) ::send(control_, &kFinishing, 1, MSG_NOSIGNAL);
+  if (control_ >= 0) ::send(control_, &kFinishing, 1, MSG_NOSIGNAL);
 }
 
 void LeaveRequests::watch() {

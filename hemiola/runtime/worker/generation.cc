@@ -48,15 +48,13 @@ void WorkerGeneration::reseed_samplers() {
   state->begin_pass(kAboveAllLoops | static_cast<uint32_t>(mix(log().pass(), node.number)));
 }
 
-// Processes that were started by hand each look for the newest checkpoint, and may find different
-// ones.
+// Each node checks the checkpoint for itself, so the damage of one copy can make them differ.
 void WorkerGeneration::require_same_start() const {
   if (!node.first_pass || *node.first_pass == log().pass()) return;
   const Position other = decode_position(log().position());
   throw Error(
       fmt::format("not all nodes resume from the same checkpoint: this one is at the end of epoch "
-                  "{}, another at the end of epoch {}; start all nodes with --resume or all "
-                  "without, and make sure that they see the same folder",
+                  "{}, another at the end of epoch {}; run the job again with --resume",
                   node.first_epoch, other.records.size() - other.is_in_epoch()));
 }
 

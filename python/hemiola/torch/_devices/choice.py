@@ -5,14 +5,10 @@ import os
 
 import torch
 
-# Of `hemiola run` and torchrun, Open MPI, other MPIs, and Slurm, within which any of them may run.
-_LOCAL_RANKS = ("LOCAL_RANK", "OMPI_COMM_WORLD_LOCAL_RANK", "MPI_LOCALRANKID", "PMI_LOCAL_RANK",
-                "SLURM_LOCALID")
-
 
 @functools.cache
 def local_rank() -> int:
-    return next((int(os.environ[name]) for name in _LOCAL_RANKS if name in os.environ), 0)
+    return int(os.environ.get("LOCAL_RANK", 0))
 
 
 def device() -> torch.device:
