@@ -52,7 +52,7 @@ class Agent {
       now_ = steady_now();
       if (signals_.update() && !is_child_) leave();
       if (signals_.has_second() && !is_child_) return kStoppedEarlyStatus;
-      for (Message& message : uplink_.serve(now_)) std::visit([this](auto& m) { on(m); }, message);
+      serve_launcher();
       if (dismissal_) break;
       if (is_child_ && !uplink_.error().empty()) return kRetryStatus;
       if (!uplink_.is_open() || !is_attached_) do_without_launcher();
@@ -164,13 +164,29 @@ class Agent {
                     human_seconds(delay.seconds())));
   }
 
+  void serve_launcher() {
+    for (Message& message : uplink_.serve(now_)) {
+      std::visit([this](auto& m) { on(m); }, message);
+      const auto* welcome = std::get_if<Welcome>(&message);
+      if (welcome && welcome->mark != welcome_.mark) return;  // it was refused
+    }
+  }
+
   void on(const Welcome& welcome) {
     if (options_.scheduler_job && welcome.scheduler_job != options_.scheduler_job) {
       throw Error("another job's launcher listens at " + options_.launcher +
                   "; choose another port with --listen");
     }
+    if (left_seats_.contains(welcome.seat)) {
+      if (std::exchange(refused_mark_, welcome.mark) != welcome.mark) {
+        warn("another launcher has continued this run, so the one in " + welcome.run_folder +
+             " has an older state; this machine returns to it only if you start `hemiola join` "
+             "again");
+      }
+      return uplink_.close("it has been replaced");
+    }
     if (workspace_ && welcome.run_id != welcome_.run_id) {
-      if (std::exchange(other_run_, welcome.run_id) != welcome.run_id) {
+      if (std::exchange(refused_mark_, welcome.mark) != welcome.mark) {
         warn(fmt::format(
             "this machine belongs to an earlier run, and joins the new one only if you start "
             "`hemiola join` again; to continue the earlier one, use --resume {} at its "
@@ -186,12 +202,14 @@ class Agent {
                       : "the job trains a built-in model; write only `hemiola join ADDRESS`");
     }
     if (welcome.needs_command && welcome.mark != welcome_.mark) warn_of_other_command(welcome);
-    if (workspace_ && welcome.is_from_copy && welcome.mark != welcome_.mark)
+    if (workspace_ && welcome.seat != welcome_.seat) {
+      left_seats_.insert(welcome_.seat);
       workspace_->forget_uploads();
+    }
     welcome_ = welcome;
     if (!workspace_) {
       workspace_.emplace(welcome, id_);
-      if (dials_launcher()) warn_of_starting_over();
+      if (!is_local_job()) warn_of_starting_over();
     }
     workspace_->on_new_channel();
     gateway_.set_launcher_host(uplink_.launcher_host());
@@ -313,11 +331,13 @@ class Agent {
       return;
     const bool keeps_results =
         workspace_ && !workspace_->is_shared() && has_checkpoint(workspace_->path());
-    dismissal_ = {
-        is_leaving_ ? kStoppedEarlyStatus : kRetryStatus,
-        problem + (keeps_results ? "; join again from this folder to upload the checkpoint in " +
-                                       workspace_->path()
-                                 : "")};
+    std::string advice;
+    if (options_.scheduler_job && workspace_) {
+      advice = "; to continue the run, start all tasks again with --resume auto";
+    } else if (keeps_results) {
+      advice = "; join again from this folder to upload the checkpoint in " + workspace_->path();
+    }
+    dismissal_ = {is_leaving_ ? kStoppedEarlyStatus : kRetryStatus, problem + advice};
   }
 
   // ---- The nodes
@@ -512,7 +532,8 @@ class Agent {
   Instant detached_at_ = now_;
   Welcome welcome_{.patience = options_.patience};
   std::optional<Orders> orders_;  // until they are obeyed
-  std::string last_status_, last_error_, other_run_;
+  std::string last_status_, last_error_, refused_mark_;
+  std::set<std::string> left_seats_;  // of launchers that another machine has replaced
   uint64_t attempt_ = 0;
   Instant next_warning_;
   bool leads_ = false, is_leaving_ = false, is_refused_ = false, has_offered_to_launch_ = false;

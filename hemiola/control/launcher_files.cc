@@ -40,7 +40,8 @@ void write_attempt_of_copy(const net::Fd& lock, const SavedAttempt& attempt) {
 }
 
 SavedAttempt attempt_of_copy(const std::string& folder) {
-  std::string text = read_regular_file(std::filesystem::canonical(folder).string() + ".lock");
+  std::string text =
+      read_regular_file(std::filesystem::weakly_canonical(folder).string() + ".lock");
   return decode_as<SavedAttempt>(text.erase(0, sizeof(MachineId))).value_or(SavedAttempt{});
 }
 
@@ -56,7 +57,10 @@ LauncherFiles::LauncherFiles(const std::string& run_folder)
     throw Error("the run in " + run_folder +
                 " is still running: wait until it has ended, or stop it");
   publish_file(folder_ + "/mark", mark_);
+  if (seat().empty()) publish_file(folder_ + "/seat", mark_);
 }
+
+std::string LauncherFiles::seat() const { return read_regular_file(folder_ + "/seat"); }
 
 std::string LauncherFiles::choose_token(const std::string& given) const {
   const std::string path = token_file(), hash_file = folder_ + "/token-hash";

@@ -27,6 +27,8 @@ class LauncherFiles {
   explicit LauncherFiles(const std::string& run_folder);
 
   const std::string& mark() const { return mark_; }
+  // The same for all launchers that have used this folder, and so have the same files.
+  std::string seat() const;
   // Returns `given`, which replaces the stored token for good, or else the stored one, which it
   // makes if necessary. Throws Error if nodes may still be running with another.
   std::string choose_token(const std::string& given) const;

@@ -27,20 +27,20 @@ inline constexpr std::string_view kBridgeGreeting = "\x01hemiola bridge\n";
 struct Welcome {
   std::string run_id, run_folder, working_directory;
   std::string mark;  // see sees_launcher_files(); empty in a local job
+  std::string seat;  // see LauncherFiles::seat()
   Duration patience;
   bool needs_command = false;  // the job is no built-in model
   uint64_t hash_of_arguments = 0, hash_of_script = 0;
   std::string job_name, scheduler_job;
-  bool is_new_run = false;    // it has neither a checkpoint nor an earlier launcher
-  bool is_from_copy = false;  // the launcher lacks what its predecessor had received
-  bool uses_tcp = false;      // cluster.transport
+  bool is_new_run = false;  // it has neither a checkpoint nor an earlier launcher
+  bool uses_tcp = false;    // cluster.transport
   // For a machine that is to become the launcher. The port is 0 if none can.
   uint16_t port = 0;
   std::vector<std::string> job_words;
   auto fields() {
-    return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command,
+    return std::tie(run_id, run_folder, working_directory, mark, seat, patience.ns, needs_command,
                     hash_of_arguments, hash_of_script, job_name, scheduler_job, is_new_run,
-                    is_from_copy, uses_tcp, port, job_words);
+                    uses_tcp, port, job_words);
   }
 };
 

@@ -34,9 +34,8 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
 }
 
 bool is_machines_copy(const std::string& folder) {
-  return is_there(folder + "/lock") &&
-         std::filesystem::canonical(folder).parent_path().filename() ==
-             std::filesystem::path(kJoinedRuns).filename();
+  return std::filesystem::weakly_canonical(folder).parent_path().filename() ==
+         std::filesystem::path(kJoinedRuns).filename();
 }
 
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {

@@ -9,9 +9,9 @@
 
 namespace hemiola {
 
-// Where an agent keeps its copies of runs whose folder it does not see.
+// Where an agent keeps its copies of runs whose folder it does not see, each as RUNID-N.
 inline constexpr const char* kJoinedRuns = "runs/.joined";
-bool is_machines_copy(const std::string& folder);
+bool is_machines_copy(const std::string& folder);  // it need not exist
 
 // The result is binary.
 std::string encode_run_identity(const Flags& flags);

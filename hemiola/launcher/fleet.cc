@@ -10,6 +10,7 @@
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
+#include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
 
@@ -33,6 +34,16 @@ net::Address parse_listen(const std::string& text) try {
   return {.port = net::Address::parse("tcp:any:" + text).port};
 } catch (const Error&) {
   throw Error("`" + text + "` is not a valid value for --listen; write PORT or HOST:PORT");
+}
+
+// Another machine lacks this one's HEMIOLA_SETTINGS, which have less weight than arguments.
+std::vector<std::string> job_words_of(const LaunchOptions& options) {
+  std::vector<std::string> words = options.job_words;
+  if (words.empty() || options.command.empty()) return words;
+  auto at = words.begin() + 1;
+  for (const NamedSetting& setting : runtime::settings_from_environment())
+    at = words.insert(at, setting.key + "=" + setting.text) + 1;
+  return words;
 }
 
 }  // namespace
@@ -76,7 +87,7 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       connector_(
           token_, kLauncherName,
           address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
-      welcome_(make_welcome(flags, !start.copy.empty())),
+      welcome_(make_welcome(flags)),
       hosts_(options, options.own_nodes.value_or(config.cluster.nodes), token_, flags.run_id,
              address_.host),
       roster_(inherited_, config.cluster.silence_limit, started_at_),
@@ -90,15 +101,17 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
   if (files_) files_->save(roster_.to_save());
   if (!options.task && !options.listen.empty()) print_how_to_join(!start.token.empty());
   if (options.task && !is_open_to_machines() && !flags.quiet)
-    notice(fmt::format("{} has started {} tasks", options.task->scheduler, options.task->size));
+    notice(fmt::format("{} has started {} tasks; the first one listens on port {}",
+                       options.task->scheduler, options.task->size, connector_.port()));
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
 }
 
-Welcome Fleet::make_welcome(const Flags& flags, bool is_from_copy) const {
+Welcome Fleet::make_welcome(const Flags& flags) const {
   return {.run_id = flags.run_id,
           .run_folder = flags.run_folder,
           .working_directory = std::filesystem::current_path(),
           .mark = files_ ? files_->mark() : "",
+          .seat = files_ ? files_->seat() : "",
           .patience = config_.cluster.patience,
           .needs_command = !options_.command.empty(),
           .hash_of_arguments = hash_of_arguments(options_.command),
@@ -106,10 +119,9 @@ Welcome Fleet::make_welcome(const Flags& flags, bool is_from_copy) const {
           .job_name = config_.name,
           .scheduler_job = options_.task ? options_.task->job : "",
           .is_new_run = !flags.resume && !has_predecessor_,
-          .is_from_copy = is_from_copy,
           .uses_tcp = config_.connections.tcp,
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
-          .job_words = options_.job_words};
+          .job_words = job_words_of(options_)};
 }
 
 void Fleet::print_how_to_join(bool was_token_given) const {
@@ -150,12 +162,12 @@ bool Fleet::awaits_tasks() {
 
 bool Fleet::is_ready() {
   if (hosts_.is_connecting() || awaits_tasks()) return false;
-  // At the start, an unreachable host is likely a mistake.
-  if (const auto names = hosts_.unreachable();
-      !has_begun_ && !awaits_takeover() && !names.empty()) {
-    throw Error(fmt::format("cannot start the nodes on {}; the messages above say why",
-                            fmt::join(names, ", ")),
-                ErrorCode::unavailable);
+  // In a new run, an unreachable host is likely a mistake.
+  if (const auto names = hosts_.unreachable(); !has_begun_ && !names.empty()) {
+    const std::string problem = fmt::format(
+        "cannot start the nodes on {}; the messages above say why", fmt::join(names, ", "));
+    if (welcome_.is_new_run) throw Error(problem, ErrorCode::unavailable);
+    if (roster_.slots() >= config_.cluster.min_nodes) notice(problem);
   }
   // In a local job no machine can come, so the nodes report it if they are too few.
   const uint32_t needed = options_.is_local()  ? 1

@@ -67,7 +67,7 @@ class Fleet {
     return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
   }
   bool awaits_tasks();
-  Welcome make_welcome(const Flags& flags, bool is_from_copy) const;
+  Welcome make_welcome(const Flags& flags) const;
   void print_how_to_join(bool was_token_given) const;
   std::string copy_of_input(size_t index) const;
   void send_dismissals();

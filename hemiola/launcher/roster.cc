@@ -135,6 +135,7 @@ void Roster::take_states(const Status& status) {
     p.state.joins_later = chosen.joins_later;
     p.state.precedes_job = chosen.precedes_job;
     p.orders.startup.clear();
+    if (p.state.report.joined) machines_.at(p.machine).is_deferred = false;
     if (p.state.report.advanced && !p.advanced_at) p.advanced_at = now_;
     if (is_member(p) &&
         (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))

@@ -437,10 +437,13 @@ def printed_command(machine):
 
 @pytest.mark.parametrize("mode, patience", [("tables", 600), ("exact_steps", 600),
                                             ("exact_steps", 2)])
-def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network, mode, patience):
+def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network, mode, patience,
+                                                                         monkeypatch):
     fleet = Fleet(network.public("launcher"), mode)
     a, b = map(network.public, "ab")
-    fleet.launch(f"--listen={PORT}", f"cluster.patience_s={patience}", IMPATIENT)
+    with monkeypatch.context() as patch:
+        patch.setitem(ENVIRONMENT, "HEMIOLA_SETTINGS", IMPATIENT)
+        fleet.launch(f"--listen={PORT}", f"cluster.patience_s={patience}")
     fleet.wait_for_training(fleet.home)
     agents = [fleet.add(a), fleet.add(b)]
     Path("hold").touch()  # a program that is cut off during an evaluation cannot save
@@ -448,6 +451,7 @@ def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network
     fleet.home.vanish()
     Path("hold").unlink()
     words = wait_until(lambda: printed_command(b))
+    assert IMPATIENT in words
     wait_until(lambda: patience == 600 or not a.processes("python") + b.processes("python"))
     fleet.home, fleet.run = b, b.disk / "runs/fleet_program/1"
     fleet.launcher = fleet.start(b, *words)
@@ -456,6 +460,28 @@ def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network
     assert len(notes("starts")) == (3 if patience == 600 else 5)
     for machine in a, b:
         assert len(notes(f"epochs-{machine.name}")) == len(set(notes(f"epochs-{machine.name}")))
+
+
+def test_machines_stay_with_the_successor_when_the_old_launcher_returns(network, fleet):
+    fleet.listen(IMPATIENT)
+    old, (a, b) = fleet.launcher, map(network.public, "ab")
+    agents = [fleet.add(a), fleet.add(b)]
+    old.send_signal(signal.SIGSTOP)
+    words = wait_until(lambda: printed_command(b))
+    old_home, fleet.home, fleet.run = fleet.home, b, b.disk / "runs/fleet_program/1"
+    fleet.launcher = fleet.start(b, *words)
+    wait_until(lambda: "taking over" in log_of(b))
+    old.send_signal(signal.SIGCONT)
+    fleet.kill_launcher()
+    wait_until(lambda: "another launcher has continued this run" in log_of(old_home))
+    fleet.launcher = fleet.start(b, *words)
+    wait_until(lambda: log_of(b).count("taking over") == 2)
+    fleet.wait_for_training(a, b)
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher, *agents) == [STOPPED] * 3
+    fleet.launcher = fleet.start(b, *words)  # the copy that it names is gone by now
+    fleet.finish(fleet.add(a))
+    assert len(notes("epochs-a")) == len(set(notes("epochs-a")))
 
 
 def test_a_new_run_names_the_checkpoint_that_a_machine_has_of_a_lost_one(network, fleet):

@@ -180,6 +180,16 @@ def test_over_ssh_a_failure_keeps_its_error_code(hemiola):
     assert done.returncode == 1 and "diverged" in hemiola.failure_codes(), done.stderr
 
 
+def test_a_resumed_run_begins_without_a_host_that_is_down(hemiola):
+    script = FAKE_SSH.replace("shift\nexec", '[ $1 != "$DOWN" ] && shift && exec')
+    ssh = hemiola.write("ssh", script)
+    job = [*SMALL, "--hosts=127.0.0.2,localhost", "--ssh", f"sh {ssh}"]
+    hemiola.train(*job, env={"NOTES": os.devnull})
+    done = hemiola.train(*job, "train.epochs=8", "--resume",
+                         env={"NOTES": os.devnull, "DOWN": "127.0.0.2"})
+    assert "cannot start the nodes on 127.0.0.2" in done.stderr, done.stderr
+
+
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     ssh = hemiola.write("ssh", r"printf '\033[2Jno route\n' >&2")
     stderr = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",

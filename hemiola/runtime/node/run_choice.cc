@@ -58,14 +58,18 @@ void copy_checkpoint(const GoodCheckpoint& checkpoint, const std::string& folder
 }
 
 // The run gets a new folder, because an agent may still be using `copy`. It keeps its id, by which
-// the machines recognise it.
+// the machines recognise it. The same command finds that folder again when the copy is gone.
 RunFolder continue_from_copy(NodeSetup& setup, const std::string& copy, const std::string& runs) {
   Flags& flags = setup.flags;
   const auto id_of = [](const std::string& run) { return run_id_in(text_in(run + "/lock"), run); };
-  flags.run_id = id_of(copy);
+  const std::string name = fs::weakly_canonical(copy).filename();
+  flags.run_id = name.substr(0, name.rfind('-'));
   for (const std::string& run : runs_in(runs)) {
     if (flags.run_folder.empty() && id_of(run) == flags.run_id) flags.run_folder = run;
   }
+  if (!is_there(copy + "/lock") && (flags.run_folder.empty() || !has_run(flags.run_folder)))
+    throw Error("there is no copy of a run in " + copy +
+                "; use the folder in which `hemiola join` ran");
   RunFolder folder = flags.run_folder.empty() ? RunFolder::next(runs, flags.run_id)
                                               : RunFolder::join(flags.run_folder, flags.run_id);
   flags.run_folder = folder.path();
