@@ -372,9 +372,10 @@ TEST_F(Uploads, Rotated_checkpoints_keep_arriving_and_one_stays_however_slow_the
   EXPECT_EQ(names_in(run_ + "/out/30").size(), 2u);
 }
 
-TEST_F(Uploads, What_the_launcher_sees_is_not_copied) {
+TEST_F(Uploads, What_the_launcher_sees_is_copied_only_from_another_working_directory) {
   LauncherFiles files(run_);
   files.save({});
+  welcome_.working_directory = machine_.path("");
   welcome_.mark = files.mark();
   EXPECT_EQ(workspace_.emplace(welcome_, 2).path(), run_);
   save(1, 10);
@@ -383,9 +384,16 @@ TEST_F(Uploads, What_the_launcher_sees_is_not_copied) {
   upload();
   workspace_->remove();
   EXPECT_EQ(launchers_disk(), before);
+
+  welcome_.working_directory = launcher_.path("");
+  workspace_.emplace(welcome_, 3).follow(machine_.write("weights", "2"), {});
+  upload();
+  EXPECT_EQ(launcher_.read("run/files/weights"), "2");
 }
 
 TEST_F(Uploads, A_delivered_file_is_copied_as_it_is_even_if_the_launcher_sees_it) {
+  welcome_.working_directory = machine_.path("");
+  workspace_.emplace(welcome_, 1);
   workspace_->deliver(machine_.write("weights", "1"), {});
   upload();
   machine_.write("weights", "");
