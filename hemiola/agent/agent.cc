@@ -147,8 +147,9 @@ class Agent {
   // The command with which this machine continues the run in `folder` as its launcher.
   std::string launch_command(const std::string& folder) const {
     std::vector<std::string> words = welcome_.job_words;
-    words.insert(words.end(), {"--listen", std::to_string(welcome_.port ? welcome_.port : 7070),
-                               "-n", "0", "--resume", std::filesystem::proximate(folder)});
+    words.insert(words.end(),
+                 {"--listen", std::to_string(welcome_.port ? welcome_.port : 7070), "-n", "0",
+                  "--resume=" + std::filesystem::proximate(folder).string()});
     if (!options_.is_built_in)
       words.insert(words.end(), options_.command.begin(), options_.command.end());
     return "HEMIOLA_TOKEN=... hemiola " + shell_words(words);

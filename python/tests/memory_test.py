@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 import scipy.sparse
 from conftest import clicks, ratings, wait_until
+from hemiola._base import program
 from hemiola._estimators import training
 
 
@@ -48,7 +49,7 @@ def fit_vectors(name, refit=False, **settings):
 @pytest.mark.parametrize("name", FITS)
 def test_a_fit_in_memory_needs_no_executable_and_learns_the_same_vectors(monkeypatch, name, held):
     from_executable = fit_vectors(name, **{"data.hold_out": held, "data.cache": ""})
-    monkeypatch.setattr(training, "PROGRAM", "/bin/false")
+    monkeypatch.setattr(program, "PROGRAM", "/bin/false")
     assert fit_vectors(name, **{"data.hold_out": held}) == from_executable
     with pytest.raises(hm.Error):
         fit_vectors(name, **{"data.cache": ""})
