@@ -137,7 +137,9 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
   if (node.is_wanted) node.restart_at = now + delay_after(node.failures);
 
   const bool is_needed = !has_begun_ && p.node < options_.nodes;
-  const bool is_fatal = ending == Ending::failed_after_job ||
+  // A latecomer's report of the job's end may cross the order to kill it.
+  const bool was_too_late = p.killed_by_supervisor && !is_member(p) && !is_proven(p);
+  const bool is_fatal = (ending == Ending::failed_after_job && !was_too_late) ||
                         (!options_.survives && ending != Ending::dismissed) ||
                         (is_needed && (!node.is_wanted || p.is_fault() || reports_job_failure(p) ||
                                        node.failures >= kMaxLossesBeforeBegin));

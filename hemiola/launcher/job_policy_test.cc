@@ -385,6 +385,19 @@ TEST(JobPolicy, A_crash_at_the_start_is_tried_again_only_in_a_fleet) {
   }
 }
 
+TEST(JobPolicy, A_latecomer_that_is_killed_as_it_learns_of_the_end_does_not_fail_the_job) {
+  FailureHistory history;
+  JobPolicy policy({.nodes = 1}, history);
+  ProcessState member;
+  member.user_program = true, member.running = false;
+  member.report.outcome.emplace().status = kDoneStatus;
+  ProcessState late = member;
+  member.report.advanced = true;
+  late.node = 1, late.killed_by_supervisor = true, late.signal = SIGKILL, late.exit_code = 137;
+  policy.update(std::array{member, late}, {}, Instant{});
+  EXPECT_EQ(policy.result().exit_code, 0);
+}
+
 TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_throw_exits_last) {
   FailureHistory history;
   JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
