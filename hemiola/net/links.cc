@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "hemiola/net/eviction.h"
+#include "hemiola/net/openssl_memory.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 
@@ -91,7 +92,9 @@ Links::Links(const LinksOptions& options, Listener listener, Poller& poller, Lin
       poller_(poller),
       sink_(sink),
       peers_(options.identity.nodes) {
-  if (listener_.fd() >= 0) poller_.add(listener_.fd(), kListener, EPOLLIN);
+  if (listener_.fd() < 0) return;
+  initialise_openssl();
+  poller_.add(listener_.fd(), kListener, EPOLLIN);
 }
 
 Links::~Links() = default;
