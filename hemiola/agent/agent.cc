@@ -15,6 +15,7 @@
 #include "hemiola/agent/workspace.h"
 #include "hemiola/control/output.h"
 #include "hemiola/control/private_folder.h"
+#include "hemiola/control/run_identity.h"
 #include "hemiola/control/scheduler.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
@@ -167,35 +168,38 @@ class Agent {
 
   void serve_launcher() {
     for (Message& message : uplink_.serve(now_)) {
-      std::visit([this](auto& m) { on(m); }, message);
       const auto* welcome = std::get_if<Welcome>(&message);
-      if (welcome && welcome->mark != welcome_.mark) return;  // it was refused
+      if (welcome && refuses(*welcome)) return;
+      std::visit([this](auto& m) { on(m); }, message);
     }
   }
 
-  void on(const Welcome& welcome) {
+  bool refuses(const Welcome& welcome) {
+    const auto refuse = [&](const char* reason, const std::string& warning) {
+      if (std::exchange(refused_mark_, welcome.mark) != welcome.mark) warn(warning);
+      uplink_.close(reason);
+      return true;
+    };
     if (options_.scheduler_job && welcome.scheduler_job != options_.scheduler_job) {
       throw Error("another job's launcher listens at " + options_.launcher +
                   "; choose another port with --listen");
     }
     if (left_seats_.contains(welcome.seat)) {
-      if (std::exchange(refused_mark_, welcome.mark) != welcome.mark) {
-        warn("another launcher has continued this run, so the one in " + welcome.run_folder +
-             " has an older state; this machine returns to it only if you start `hemiola join` "
-             "again");
-      }
-      return uplink_.close("it has been replaced");
+      return refuse("it has been replaced",
+                    "another launcher has continued this run, so the one in " + welcome.run_folder +
+                        " has an older state; this machine returns to it only if you start "
+                        "`hemiola join` again");
     }
-    if (workspace_ && welcome.run_id != welcome_.run_id) {
-      if (std::exchange(refused_mark_, welcome.mark) != welcome.mark) {
-        warn(fmt::format(
-            "this machine belongs to an earlier run, and joins the new one only if you start "
-            "`hemiola join` again; to continue the earlier one, use --resume {} at its "
-            "launcher, or run this on this machine:\n  {}",
-            welcome_.run_folder, launch_command(workspace_->path())));
-      }
-      return uplink_.close("it has begun another run");
-    }
+    if (!workspace_ || welcome.run_id == welcome_.run_id) return false;
+    return refuse(
+        "it has begun another run",
+        fmt::format("this machine belongs to an earlier run, and joins the new one only if you "
+                    "start `hemiola join` again; to continue the earlier one, use --resume {} "
+                    "at its launcher, or run this on this machine:\n  {}",
+                    welcome_.run_folder, launch_command(workspace_->path())));
+  }
+
+  void on(const Welcome& welcome) {
     if (welcome.needs_command == options_.is_built_in) {
       throw Error(welcome.needs_command
                       ? "the job runs a program; add its command, as in `hemiola join ADDRESS "
@@ -414,8 +418,7 @@ class Agent {
     Flags& flags = startup.flags;
     if (flags.resume && !workspace_->is_shared()) {
       resumed_from_ = std::exchange(flags.resume.path, copy_of_resumed());
-    } else if (flags.resume &&
-               hash_of_manifest_in(flags.resume.path) != flags.resume.manifest_hash) {
+    } else if (flags.resume && !sees_checkpoint(flags.resume)) {
       flags.resume.path = std::filesystem::path(welcome_.working_directory) / flags.resume.path;
     }
     for (NamedSetting& setting : startup.settings) {

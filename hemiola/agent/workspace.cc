@@ -55,7 +55,7 @@ std::string earlier_copy_of(const Welcome& welcome) {
   for (const std::string& name : names_in(kJoinedRuns)) {
     const std::string copy = fs::path(kJoinedRuns) / name;
     try {
-      if (!name.starts_with(welcome.run_id) && has_checkpoint(copy) &&
+      if (run_id_of_copy(copy) != welcome.run_id && has_checkpoint(copy) &&
           read_manifest(newest_checkpoint_in(copy + "/checkpoints")).job == welcome.job_name)
         return copy;
     } catch (const Error&) {
@@ -83,7 +83,7 @@ Workspace::Workspace(const Welcome& welcome, MachineId self) {
   // Several agents may share the parent.
   std::string folder;
   for (int n = 0; !lock_; ++n) {
-    folder = fmt::format("{}/{}-{}", parent, fs::path(welcome.run_id).filename().string(), n);
+    folder = parent + "/" + name_of_copy(welcome.run_id, n);
     lock_ = try_to_lock(lock_path_ = folder + ".lock");
     if (!is_there(lock_path_))
       throw Error("cannot write into " + parent + "; join from a writable folder");

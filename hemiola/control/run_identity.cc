@@ -4,6 +4,7 @@
 
 #include "hemiola/core/wire.h"
 #include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 
@@ -33,9 +34,22 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
   return in.finished() && flags.run_id.find_first_not_of("0123456789abcdef") == std::string::npos;
 }
 
+std::string name_of_copy(const std::string& run_id, int number) {
+  return std::filesystem::path(run_id).filename().string() + "-" + std::to_string(number);
+}
+
+std::string run_id_of_copy(const std::string& folder) {
+  const std::string name = std::filesystem::weakly_canonical(folder).filename();
+  return name.substr(0, name.rfind('-'));
+}
+
 bool is_machines_copy(const std::string& folder) {
   return std::filesystem::weakly_canonical(folder).parent_path().filename() ==
          std::filesystem::path(kJoinedRuns).filename();
+}
+
+bool sees_checkpoint(const ResumeFlags& resume) {
+  return hash_of_manifest_in(resume.path) == resume.manifest_hash;
 }
 
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {

@@ -9,9 +9,15 @@
 
 namespace hemiola {
 
-// Where an agent keeps its copies of runs whose folder it does not see, each as RUNID-N.
+// Where an agent keeps its copies of runs whose folder it does not see. Agents that share a disk
+// give theirs different numbers. None of these folders need exist.
 inline constexpr const char* kJoinedRuns = "runs/.joined";
-bool is_machines_copy(const std::string& folder);  // it need not exist
+std::string name_of_copy(const std::string& run_id, int number);
+std::string run_id_of_copy(const std::string& folder);
+bool is_machines_copy(const std::string& folder);
+
+// Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.
+bool sees_checkpoint(const ResumeFlags& resume);
 
 // The result is binary.
 std::string encode_run_identity(const Flags& flags);

@@ -10,7 +10,6 @@
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
-#include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
 
@@ -34,16 +33,6 @@ net::Address parse_listen(const std::string& text) try {
   return {.port = net::Address::parse("tcp:any:" + text).port};
 } catch (const Error&) {
   throw Error("`" + text + "` is not a valid value for --listen; write PORT or HOST:PORT");
-}
-
-// Another machine lacks this one's HEMIOLA_SETTINGS, which have less weight than arguments.
-std::vector<std::string> job_words_of(const LaunchOptions& options) {
-  std::vector<std::string> words = options.job_words;
-  if (words.empty() || options.command.empty()) return words;
-  auto at = words.begin() + 1;
-  for (const NamedSetting& setting : runtime::settings_from_environment())
-    at = words.insert(at, setting.key + "=" + setting.text) + 1;
-  return words;
 }
 
 }  // namespace
@@ -121,7 +110,7 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .is_new_run = !flags.resume && !has_predecessor_,
           .uses_tcp = config_.connections.tcp,
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
-          .job_words = job_words_of(options_)};
+          .job_words = options_.job_words};
 }
 
 void Fleet::print_how_to_join(bool was_token_given) const {

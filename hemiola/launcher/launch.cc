@@ -19,15 +19,17 @@
 namespace hemiola {
 namespace {
 
-Config config_for_command(const std::vector<std::string>& command, Config config) {
-  if (config.frontend || command.empty()) return config;
-  if (config.name.empty()) config.name = job_name_of(command);
-  std::vector<std::string> settings;  // later settings override earlier ones
-  for (const NamedSetting& setting : runtime::settings_from_environment()) {
+// Other machines lack this one's HEMIOLA_SETTINGS, so they become settings of the job, in front of
+// those that override them.
+void adapt_to_command(Config& config, LaunchOptions& options) {
+  if (config.frontend || options.command.empty()) return;
+  if (config.name.empty()) config.name = job_name_of(options.command);
+  std::vector<std::string> settings;
+  for (const NamedSetting& setting : runtime::settings_from_environment())
     settings.push_back(setting.key + "=" + setting.text);
-  }
   config.settings.insert(config.settings.begin(), settings.begin(), settings.end());
-  return config;
+  auto& words = options.job_words;
+  if (!words.empty()) words.insert(words.begin() + 1, settings.begin(), settings.end());
 }
 
 void explain_thread_count(const std::vector<std::string>& command, runtime::NodeSetup& setup) {
@@ -123,9 +125,10 @@ std::optional<RunFolder> begin_run(runtime::NodeSetup& setup, const LaunchOption
 
 }  // namespace
 
-int launch(const Config& config, const LaunchOptions& options) {
+int launch(Config config, LaunchOptions options) {
   refuse_descendant_of_node(environment());
-  runtime::NodeSetup setup = runtime::setup_of(config_for_command(options.command, config));
+  adapt_to_command(config, options);
+  runtime::NodeSetup setup = runtime::setup_of(config);
   const std::string token = token_for(setup.engine(), options);
   if (options.task && options.task->rank > 0) return run_task(setup.engine(), options, token);
   if (!options.task && !options.listen.empty())

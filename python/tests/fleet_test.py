@@ -484,19 +484,21 @@ def test_machines_stay_with_the_successor_when_the_old_launcher_returns(network,
     assert len(notes("epochs-a")) == len(set(notes("epochs-a")))
 
 
-def test_a_new_run_names_the_checkpoint_that_a_machine_has_of_a_lost_one(network, fleet):
+@pytest.mark.parametrize("launches", [False, True])
+def test_a_new_run_names_the_checkpoint_that_a_machine_has_of_a_lost_one(network, fleet, launches):
     fleet.listen("checkpoint.every=1 epochs")
     fleet.add(a := network.public("a"))
     fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
     fleet.home.vanish()
     a.kill()
     reached = int(notes("epochs-a")[-1])
-    fresh = Fleet(network.public("fresh"))
-    fresh.listen("--resume=auto")
-    agent = fresh.add(a)
+    fresh = Fleet(a if launches else network.public("fresh"))
+    fresh.launch(f"--listen={PORT}", "-n", str(int(launches)), "--resume=auto")
+    agents = [] if launches else [fresh.join(a)]
+    fresh.wait_for_training(a)
     words = printed_command(fresh.home)
     fresh.launcher.terminate()
-    assert exit_codes(fresh.launcher, agent) == [STOPPED] * 2
+    assert set(exit_codes(fresh.launcher, *agents)) == {STOPPED}
     Path("epochs-a").unlink(missing_ok=True)
     fresh.home, fresh.run = a, a.disk / "runs/fleet_program/1"
     fresh.launcher = fresh.start(a, *words)

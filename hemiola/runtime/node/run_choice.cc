@@ -62,8 +62,7 @@ void copy_checkpoint(const GoodCheckpoint& checkpoint, const std::string& folder
 RunFolder continue_from_copy(NodeSetup& setup, const std::string& copy, const std::string& runs) {
   Flags& flags = setup.flags;
   const auto id_of = [](const std::string& run) { return run_id_in(text_in(run + "/lock"), run); };
-  const std::string name = fs::weakly_canonical(copy).filename();
-  flags.run_id = name.substr(0, name.rfind('-'));
+  flags.run_id = run_id_of_copy(copy);
   for (const std::string& run : runs_in(runs)) {
     if (flags.run_folder.empty() && id_of(run) == flags.run_id) flags.run_folder = run;
   }
@@ -207,10 +206,6 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
     resume.last = next_sequence(own_folder) - 1;
   }
   return resume;
-}
-
-bool sees_checkpoint(const ResumeFlags& resume) {
-  return hash_of_manifest_in(resume.path) == resume.manifest_hash;
 }
 
 void link_checkpoints(const EngineConfig& config, const Flags& flags) {

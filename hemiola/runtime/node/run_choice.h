@@ -26,9 +26,6 @@ void announce_folder(const NodeSetup& setup);
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 
-// Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.
-bool sees_checkpoint(const ResumeFlags& resume);
-
 // Links `checkpoints` in the run's folder to checkpoint.dir, if that is elsewhere.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 

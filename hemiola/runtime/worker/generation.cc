@@ -48,7 +48,7 @@ void WorkerGeneration::reseed_samplers() {
   state->begin_pass(kAboveAllLoops | static_cast<uint32_t>(mix(log().pass(), node.number)));
 }
 
-// Each node checks the checkpoint for itself, so the damage of one copy can make them differ.
+// One checkpoint is chosen for all nodes, so this is only a last defence.
 void WorkerGeneration::require_same_start() const {
   if (!node.first_pass || *node.first_pass == log().pass()) return;
   const Position other = decode_position(log().position());

@@ -78,7 +78,7 @@ inline constexpr const char* kCopiedInput = "the launcher's copy";
 // The reasons for a failure are printed on standard error. No process, socket or temporary folder
 // is left behind. Throws Error.
 // REQUIRES: this process has no other thread.
-int launch(const Config& config, const LaunchOptions& options);
+int launch(Config config, LaunchOptions options);
 
 struct JoinOptions {
   std::string address;  // the launcher's HOST:PORT
