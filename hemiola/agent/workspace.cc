@@ -122,7 +122,9 @@ void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::
   if (path_.empty() || (is_shared() && !relative_to(path_, path).empty())) return;
   const fs::path name = name_at_launcher(path, path_);
   std::error_code error;
-  if (!fs::is_directory(path, error)) return queue_file(path, name, asker);
+  const fs::file_status status = fs::status(path, error);
+  if (!fs::exists(status)) return;  // the program has rotated it already
+  if (!fs::is_directory(status)) return queue_file(path, name, asker);
   for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {

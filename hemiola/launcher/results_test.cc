@@ -58,6 +58,7 @@ class Uploads : public testing::Test {
       if (!message) return;
       const auto* offer = std::get_if<Offer>(&*message);
       const auto answer = offer ? incoming.on(*offer) : incoming.on(std::get<Chunk>(*message));
+      if (answer && !answer->error.empty()) last_error_ = answer->error;
       if (answer) workspace_->on(*answer, now_);
     }
   }
@@ -106,6 +107,7 @@ class Uploads : public testing::Test {
   };
   std::optional<Workspace> workspace_;
   Instant now_;
+  std::string last_error_;  // of upload()
 };
 
 TEST_F(Uploads, A_model_arrives_whole_or_not_at_all_wherever_the_channel_breaks) {
@@ -343,6 +345,19 @@ TEST_F(Uploads, Delivered_files_stay_even_if_the_program_deletes_them_before_the
   upload();
   for (const std::string name : {"out/1", "out/2"})
     EXPECT_EQ(launcher_.read("run/files/" + name), name);
+}
+
+TEST_F(Uploads, A_folder_may_be_rotated_before_the_agent_reads_the_request_for_it) {
+  const std::string folder = workspace_->path() + "/out/1";
+  write(folder + "/weights", "x");
+  workspace_->follow(folder, {});
+  upload();
+  fs::remove_all(folder);
+  workspace_->follow(folder, {});
+  workspace_->withdraw(folder);
+  upload();
+  EXPECT_EQ(last_error_, "");
+  EXPECT_FALSE(is_there(run_ + "/out/1"));
 }
 
 TEST_F(Uploads, Rotated_checkpoints_keep_arriving_and_one_stays_however_slow_the_link) {
