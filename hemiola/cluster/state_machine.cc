@@ -405,8 +405,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
   }
   bool valid = false;
   if (message.kind == Kind::heartbeat && message.body.empty()) {
-    // The network layer generates an empty heartbeat while bulk data arrive from the peer, because
-    // the real heartbeat may be queued behind them.
+    // The network layer generates an empty heartbeat while other bytes arrive from the peer,
+    // because the real heartbeat may be queued behind them.
     valid = true;
     if (auto line = detector_.heard(message.from, now)) out.log(Level::warning, *line);
   } else if (message.kind == Kind::heartbeat) {

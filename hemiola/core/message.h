@@ -14,6 +14,9 @@ namespace hemiola {
 inline constexpr uint16_t kWireVersion = 40;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
+// If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
+// twice the usual interval, and less than the time after which a heartbeat is overdue.
+inline constexpr Duration kHeartbeatIsLate = milliseconds(500);
 
 enum class StateMachineId : uint8_t {
   link = 0,  // the handshake of a connection

@@ -34,9 +34,9 @@ void Channel::watch(std::vector<pollfd>& fds) const {
 std::vector<Bytes> Channel::serve(Instant now) {
   std::vector<Bytes> messages;
   link_.receive(false, [&](Envelope&& envelope) {
-    last_heard_ = now;
     if (!envelope.body.empty()) messages.push_back(std::move(envelope.body));
   });
+  if (link_.take_progress()) last_heard_ = now;
   if (has_silence_limit_ && now - last_heard_ >= kSilenceLimit) fail("no answer");
   if (now >= next_heartbeat_) {
     next_heartbeat_ = now + kHeartbeat;

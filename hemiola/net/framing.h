@@ -59,11 +59,6 @@ class FrameParser {
   std::optional<Envelope> next();
   const std::string& error() const { return error_; }
 
-  // The kind of the large frame whose body is still arriving, if there is one.
-  std::optional<Kind> unfinished_kind() const {
-    return direct_ ? std::optional(direct_header_.kind) : std::nullopt;
-  }
-
  private:
   std::optional<Envelope> finish(const FrameHeader& header, Bytes body);
   bool parse_header(const std::byte* at, FrameHeader& header);

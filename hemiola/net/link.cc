@@ -122,13 +122,12 @@ bool Link::receive(bool to_the_end, const std::function<void(Envelope&&)>& sink)
 
 void Link::parse(size_t bytes, const std::function<void(Envelope&&)>& sink) {
   parser_.filled(bytes);
+  has_progress_ = true;
   while (broken_.empty()) {
     auto envelope = parser_.next();
     if (!envelope) break;
-    bulk_progress_ |= is_bulk(envelope->kind);
     sink(std::move(*envelope));
   }
-  if (const auto kind = parser_.unfinished_kind()) bulk_progress_ |= is_bulk(*kind);
   if (!parser_.error().empty()) fail(parser_.error());
 }
 

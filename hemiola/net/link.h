@@ -58,8 +58,8 @@ class Link {
   // Receives about kTurnBytes at most, so that other links get their turn, and returns true if
   // there may be more. Set `to_the_end` after a hang-up, to continue past a short read.
   bool receive(bool to_the_end, const std::function<void(Envelope&&)>& sink);
-  // Whether a bulk frame, or a part of one, has been received since the last call.
-  bool take_bulk_progress() { return std::exchange(bulk_progress_, false); }
+  // Whether any part of a frame has been received since the last call.
+  bool take_progress() { return std::exchange(has_progress_, false); }
 
   // Why the link cannot be used any more; empty while it works.
   const std::string& broken() const { return broken_; }
@@ -96,7 +96,7 @@ class Link {
   std::deque<WaitingMessage> waiting_bulk_;  // bulk messages that others may still overtake
   SendQueue started_bulk_;                   // bulk frames being sent; they precede all others
   bool limits_unsent_ = false;               // kUnsentBytes has been set on the socket
-  bool bulk_progress_ = false;
+  bool has_progress_ = false;
   std::unique_ptr<TlsSession> tls_;
   bool blocked_ = false;
   bool closed_by_peer_ = false;

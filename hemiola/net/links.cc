@@ -19,9 +19,6 @@ constexpr Duration kGoodbyeGracePeriod = milliseconds(1000);
 // Limits accept_waiting(), so that a flood of connections cannot starve the other sockets.
 constexpr int kMaxAcceptsPerCall = 32;
 constexpr size_t kMaxReasonBytes = 500;
-// This is twice the usual interval between heartbeats, and less than the time after which the
-// failure detector regards one as overdue.
-constexpr Duration kHeartbeatIsLate = milliseconds(500);
 
 constexpr uint32_t kReadEvents = EPOLLIN | EPOLLRDHUP;
 constexpr uint32_t kHangUpEvents = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
@@ -464,14 +461,14 @@ void Links::receive(Connection& connection, bool to_the_end, Instant now) {
     flush(connection);
   }
   if (!link.broken().empty()) return fail(connection, link.broken(), false);
-  if (link.take_bulk_progress()) stand_in_for_heartbeat(connection, now);
+  if (link.take_progress()) stand_in_for_heartbeat(connection, now);
   if (more && !connection.reading) {
     connection.reading = true;
     reading_.push_back(&connection);
   }
 }
 
-// On a slow link even a single bulk frame can hold up heartbeats for seconds. The arrival of its
+// On a slow link other frames can hold up heartbeats for seconds. The arrival of their
 // bytes also shows that the peer is alive, so the sink is given a heartbeat without a body.
 void Links::stand_in_for_heartbeat(Connection& connection, Instant now) {
   if (now - connection.last_heartbeat < kHeartbeatIsLate) return;

@@ -539,15 +539,15 @@ TEST(Links, A_refused_connection_means_a_lost_peer_only_if_the_peer_has_listened
   }
 }
 
-TEST(Links, Slowly_arriving_model_data_count_as_heartbeats) {
+void expect_bytes_to_count_as_heartbeats(Kind kind) {
   Listener listener = Listener::open(toy_address(Transport::unix_sockets, "trickle"));
   const std::string address = listener.address();
   SteppedLinks sender(0, Listener::none()), receiver(1, std::move(listener));
   Instant now;
   sender.links.dial({NodeId{1}, address}, now);
   const Bytes frame = Bytes::copy_of(std::string(32 << 20, 'x'));
-  sender.links.send(NodeId{1}, Kind::state_chunk, Generation{1}, frame);
-  EXPECT_EQ(sender.links.backlog(), 0u) << "model data do not count, even before the link is up";
+  sender.links.send(NodeId{1}, kind, Generation{1}, frame);
+  EXPECT_EQ(sender.links.backlog() == 0, is_bulk(kind)) << "even before the link is up";
   for (int i = 0; i < 100 && !(sender.is_up && receiver.is_up); ++i) {
     sender.step(now);
     receiver.step(now);
@@ -568,6 +568,11 @@ TEST(Links, Slowly_arriving_model_data_count_as_heartbeats) {
   receiver.step(now + seconds(1));
   EXPECT_EQ(receiver.got.size(), 5u);
   EXPECT_TRUE(sender.losses.empty() && receiver.losses.empty());
+}
+
+TEST(Links, Any_slowly_arriving_bytes_count_as_heartbeats) {
+  for (const Kind kind : {Kind::state_chunk, Kind::chunk_part})
+    expect_bytes_to_count_as_heartbeats(kind);
 }
 
 }  // namespace
