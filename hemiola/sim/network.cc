@@ -14,6 +14,14 @@ int64_t transfer_ns(size_t bytes, double bytes_per_second) {
   return std::llround(static_cast<double>(bytes) * 1e9 / bytes_per_second);
 }
 
+// Returns when a message that comes at `at` has passed a queue which is busy until `free_at`.
+int64_t pass_queue(size_t bytes, double bytes_per_second, int64_t at, int64_t& free_at) {
+  constexpr size_t kPacketBytes = 1500;
+  const int64_t ns = transfer_ns(bytes, bytes_per_second);
+  free_at = std::max(at, free_at) + ns;
+  return bytes <= kPacketBytes ? at + ns : free_at;
+}
+
 }  // namespace
 
 void NetworkModel::validate() const {
@@ -25,6 +33,11 @@ void NetworkModel::validate() const {
   require(tail_chance >= 0 && tail_chance <= 1, "tail_chance must be between 0 and 1");
   require(link_bytes_per_second >= 0 && nic_bytes_per_second >= 0,
           "a bandwidth must not be negative (0 means unlimited)");
+  for (const AccessLink& link : access) {
+    require(
+        link.up_bytes_per_second >= 0 && link.down_bytes_per_second >= 0 && link.latency.ns >= 0,
+        "the bandwidths and the latency of an access link must not be negative");
+  }
 }
 
 Network::Network(NetworkModel model, size_t nodes, uint64_t seed)
@@ -32,11 +45,16 @@ Network::Network(NetworkModel model, size_t nodes, uint64_t seed)
       nodes_(nodes),
       random_(seed),
       links_(nodes * nodes),
+      access_of_(nodes),
       out_free_(nodes),
       in_free_(nodes),
       out_busy_(nodes),
       in_busy_(nodes) {
   model_.validate();
+  for (const AccessLink& link : model_.access) accesses_.push_back({link});
+  for (Access& access : accesses_) {
+    for (const NodeId node : access.link.nodes) access_of_.at(node.value) = &access;
+  }
 }
 
 std::optional<Instant> Network::depart(NodeId from, NodeId to, size_t body_bytes, Instant at) {
@@ -51,20 +69,32 @@ std::optional<Instant> Network::depart(NodeId from, NodeId to, size_t body_bytes
   out_busy_[from.value] += card_ns;
   path.free_at = std::max(start, path.free_at) + link_ns;
   const int64_t sent_at = std::max(path.free_at, start + card_ns);
-  const int64_t arrival = sent_at + delay(path, at).ns;
+  int64_t arrival = sent_at;
+  if (Access* up = access_of_[from.value]; up && are_apart(from, to))
+    arrival =
+        pass_queue(bytes, up->link.up_bytes_per_second, arrival, up->up_free) + up->link.latency.ns;
+  if (const Access* down = access_of_[to.value]; down && are_apart(from, to))
+    arrival += down->link.latency.ns;
+  arrival += delay(path, at).ns;
   path.last_arrival = std::max(arrival, path.last_arrival + 1);
   return Instant{path.last_arrival};
 }
 
 // An idle card processes a message while it arrives, so it adds no delay.
-Instant Network::admit(NodeId to, size_t body_bytes, Instant at) {
-  if (model_.nic_bytes_per_second <= 0) return at;
-  int64_t& free_at = in_free_[to.value];
-  const int64_t card_ns =
-      std::max<int64_t>(1, transfer_ns(wire_bytes(body_bytes), model_.nic_bytes_per_second));
-  free_at = std::max(at.ns, free_at + card_ns);
-  in_busy_[to.value] += card_ns;
-  return Instant{free_at};
+Instant Network::admit(NodeId from, NodeId to, size_t body_bytes, Instant at) {
+  const size_t bytes = wire_bytes(body_bytes);
+  int64_t done = at.ns;
+  if (model_.nic_bytes_per_second > 0) {
+    const int64_t card_ns = std::max<int64_t>(1, transfer_ns(bytes, model_.nic_bytes_per_second));
+    done = in_free_[to.value] = std::max(done, in_free_[to.value] + card_ns);
+    in_busy_[to.value] += card_ns;
+  }
+  int64_t& last = link(from, to).last_admitted;
+  if (Access* down = access_of_[to.value]; down && are_apart(from, to))
+    done = std::max(pass_queue(bytes, down->link.down_bytes_per_second, done, down->down_free),
+                    last + 1);
+  last = std::max(last, done);
+  return Instant{done};
 }
 
 Duration Network::delay(const Link& path, Instant at) {

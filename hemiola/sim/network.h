@@ -1,5 +1,6 @@
-// Models when a message arrives, after queueing at the sender's network card, the link's bandwidth
-// and latency, and queueing at the receiver's card. The messages and the clock are in the World.
+// Models when a message arrives, after queueing at the sender's network card and uplink, the link's
+// bandwidth and latency, and queueing at the receiver's downlink and card. The messages and the
+// clock are in the World.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,14 @@ constexpr Instant until(Instant at, Duration span) {
   return span.ns >= kForever.ns - at.ns ? kForever : at + span;
 }
 
+// Connects a machine or a site to the rest of the network. Its nodes share it, and bypass it among
+// themselves. As with fair queueing, a single packet does not wait for the messages of other links.
+struct AccessLink {
+  std::vector<NodeId> nodes;
+  double up_bytes_per_second = 0, down_bytes_per_second = 0;  // 0: no limit
+  Duration latency = {};                                      // one way
+};
+
 struct NetworkModel {
   Duration latency = microseconds(50);   // one way, of every link
   Duration jitter = microseconds(10);    // up to this much more, drawn for each message
@@ -31,6 +40,7 @@ struct NetworkModel {
   // Added to the size of each message. A real header has kFrameHeaderBytes, which is 44.
   uint32_t frame_bytes = 32;
   Duration detection_delay = milliseconds(1);  // a node notices a lost connection within this time
+  std::vector<AccessLink> access = {};
 
   // Throws Error if a field is out of range.
   void validate() const;
@@ -42,9 +52,10 @@ struct Link {
   int64_t last_arrival = 0;   // later messages arrive after this
   int64_t last_admitted = 0;  // when the receiver's card is done with this link's latest message
   int64_t clogged_until = 0;
-  int64_t clog = 0;      // added to the latency until clogged_until
-  Instant held_until{};  // a fault in this direction delays all arrivals until then
-  Instant down_until{};  // no connection before this
+  int64_t clog = 0;          // added to the latency until clogged_until
+  Instant last_heartbeat{};  // its arrival, or that of a stand-in
+  Instant held_until{};      // a fault in this direction delays all arrivals until then
+  Instant down_until{};      // no connection before this
   // Messages in flight that were sent under an older value are lost.
   uint32_t generation = 0;
   uint32_t ended = 0;  // how often the sending end has closed its connection
@@ -66,13 +77,18 @@ class Network {
   std::optional<Instant> depart(NodeId from, NodeId to, size_t body_bytes, Instant at);
 
   // Returns when a message that reached the card at `at` has been received completely. Call this in
-  // order of arrival; the results for one node then never decrease.
-  Instant admit(NodeId to, size_t body_bytes, Instant at);
+  // order of arrival; the results for one link then keep that order.
+  Instant admit(NodeId from, NodeId to, size_t body_bytes, Instant at);
 
   // Only the latency and jitter, which is all that opening or closing a connection takes.
   Duration delay(const Link& link, Instant at);
   // A random duration from [0, most].
   Duration up_to(Duration most);
+
+  // Whether messages between the two pass an access link.
+  bool are_apart(NodeId a, NodeId b) const { return access_of_[a.value] != access_of_[b.value]; }
+  // Its bandwidths may be changed during a run. REQUIRES: the node has one.
+  AccessLink& access_link(NodeId node) { return access_of_[node.value]->link; }
 
   // How long the node's card has been busy sending, and receiving.
   Duration sending(NodeId node) const { return Duration{out_busy_[node.value]}; }
@@ -83,12 +99,19 @@ class Network {
   size_t wire_bytes(size_t body_bytes) const { return body_bytes + model_.frame_bytes; }
 
  private:
+  struct Access {
+    AccessLink link;
+    int64_t up_free = 0, down_free = 0;  // when each direction has passed all that it has got
+  };
+
   NetworkModel model_;
   size_t nodes_;
   Random random_;
   std::vector<Link> links_;
-  std::vector<int64_t> out_free_;  // by node: when the card can begin to send
-  std::vector<int64_t> in_free_;   // by node: when the card has received all that has arrived
+  std::vector<Access> accesses_;
+  std::vector<Access*> access_of_;  // by node; may be null
+  std::vector<int64_t> out_free_;   // by node: when the card can begin to send
+  std::vector<int64_t> in_free_;    // by node: when the card has received all that has arrived
   std::vector<int64_t> out_busy_, in_busy_;  // by node: nanoseconds in total
 };
 

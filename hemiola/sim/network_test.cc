@@ -60,8 +60,21 @@ TEST(Network, Two_senders_share_the_network_card_of_the_receiver) {
   const Instant first = *network.depart(kNode0, kNode2, 50, Instant{0});
   const Instant second = *network.depart(kNode1, kNode2, 50, Instant{0});
   EXPECT_EQ(first, second);
-  EXPECT_EQ(network.admit(kNode2, 50, first).ns, 150'000);
-  EXPECT_EQ(network.admit(kNode2, 50, second).ns, 200'000);
+  EXPECT_EQ(network.admit(kNode0, kNode2, 50, first).ns, 150'000);
+  EXPECT_EQ(network.admit(kNode1, kNode2, 50, second).ns, 200'000);
+}
+
+TEST(Network, An_access_link_has_two_bandwidths_and_a_latency_and_its_nodes_bypass_it) {
+  NetworkModel model = exact_network_model();
+  model.access = {{{kNode1, kNode2}, 1e6, 2e6, milliseconds(1)}};
+  Network network = connected_network(model);
+  EXPECT_EQ(network.depart(kNode1, kNode2, 2000, Instant{0})->ns, 100'000);
+  EXPECT_EQ(network.depart(kNode1, kNode0, 2000, Instant{0})->ns, 3'100'000);
+  EXPECT_EQ(network.depart(kNode2, kNode0, 10, Instant{0})->ns, 1'110'000)
+      << "a packet does not wait";
+  EXPECT_EQ(network.depart(kNode2, kNode0, 2000, Instant{0})->ns, 5'110'000);
+  const Instant arrival = *network.depart(kNode0, kNode1, 2000, Instant{0});
+  EXPECT_EQ(network.admit(kNode0, kNode1, 2000, arrival).ns, 2'100'000);
 }
 
 TEST(Network, A_frame_adds_its_bytes_to_each_message) {

@@ -114,7 +114,7 @@ class World {
   size_t nodes() const { return nodes_.size(); }
   NodeCore& core(NodeId id) { return *node(id).core; }
   const NodeCounters& counters(NodeId id) const { return nodes_[id.value]->counters; }
-  const Network& network() const { return *network_; }  // REQUIRES: run() has been called
+  Network& network() const { return *network_; }  // REQUIRES: run() has been called
   bool alive(NodeId id) const { return !nodes_[id.value]->killed; }
   const Membership& membership_in_store() const { return stored_; }
   const Trace& trace() const { return trace_; }
@@ -216,7 +216,8 @@ class World {
   // The steps of run().
   void start();
   void dispatch(uint32_t slot);
-  void arrive(uint32_t slot);   // a message reaches the receiver's end of its link
+  void arrive(uint32_t slot);  // a message reaches the receiver's end of its link
+  void stand_in_for_heartbeat(Record message);
   void enqueue(uint32_t slot);  // puts the event into its node's inbox
   void schedule_loop(NodeId id, Node& node);
   void run_loop_once(NodeId id);

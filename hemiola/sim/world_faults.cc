@@ -32,12 +32,13 @@ void World::arrive(uint32_t slot) {
       return;
     }
     record.admitted = true;
-    const Instant at = network_->admit(record.node, modelled_size(record.kind, record.body), now_);
-    path.last_admitted = std::max(path.last_admitted, at.ns);
+    const Instant at =
+        network_->admit(record.peer, record.node, modelled_size(record.kind, record.body), now_);
     if (at > now_) return push_slot(at, slot);
   }
   if (record.type == EventType::message) {
     ++node(record.node).counters.messages_received;
+    if (network_->are_apart(record.peer, record.node)) stand_in_for_heartbeat(record);
   } else {
     Link& own = network_->link(record.node, record.peer);
     // The event is outdated if this end has closed the connection itself.
@@ -45,6 +46,18 @@ void World::arrive(uint32_t slot) {
     own.open = false;
   }
   enqueue(slot);
+}
+
+// As net::Links does. On a slow link, heartbeats wait behind other messages.
+void World::stand_in_for_heartbeat(Record message) {
+  Instant& last = network_->link(message.peer, message.node).last_heartbeat;
+  if (message.kind == Kind::heartbeat) last = now_;
+  if (now_ - last < kHeartbeatIsLate) return;
+  last = now_;
+  enqueue(allocate({.type = EventType::message,
+                    .kind = Kind::heartbeat,
+                    .node = message.node,
+                    .peer = message.peer}));
 }
 
 void World::cut(NodeId from, NodeId to, Instant end) {
