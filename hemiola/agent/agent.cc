@@ -247,7 +247,7 @@ class Agent {
     }
   }
   void on(const LinkRequest& request) { gateway_.on(request, now_); }
-  void on(const Segment& segment) { gateway_.on(segment); }
+  void on(const Segment& segment) { gateway_.on(segment, now_); }
   void on(const Answer& answer) { workspace_.value().on(answer, now_); }
   void on(const Offer& offer) { send(*incoming_.on(offer)); }
   void on(const Chunk& chunk) {
@@ -284,7 +284,7 @@ class Agent {
     if (uplink_.is_congested()) return false;
     auto upload = workspace_->next_message(now_);
     if (upload) send(std::move(*upload));
-    return gateway_.send_segments() || upload;
+    return gateway_.send_segments(now_) || upload;
   }
 
   void on_launcher_lost() {

@@ -94,14 +94,14 @@ void Gateway::on(const LinkRequest& request, Instant now) {
   }
 }
 
-void Gateway::on(const Segment& segment) {
+void Gateway::on(const Segment& segment, Instant now) {
   if (auto wanted = wanted_.extract(segment.ticket)) {
     net::pass_socket(wanted.mapped().asker.get(), relay(segment.peer, segment.ticket));
   }
   if (segment.resets) {
     relayed_.erase(segment.ticket);
   } else if (relayed_.contains(segment.ticket)) {
-    relayed_.at(segment.ticket).stream.on_segment(segment);
+    relayed_.at(segment.ticket).stream.on_segment(segment, now);
   } else {
     send_(Segment{.peer = segment.peer, .ticket = segment.ticket, .resets = true});
   }
@@ -191,10 +191,10 @@ void Gateway::serve(Instant now) {
                 [&](const auto& entry) { return now - entry.second.since > kLinkRequestLimit; });
 }
 
-bool Gateway::send_segments() {
+bool Gateway::send_segments(Instant now) {
   bool has_sent = false;
   for (auto& [ticket, link] : relayed_) {
-    auto segment = link.stream.next_segment();
+    auto segment = link.stream.next_segment(now);
     if (!segment) continue;
     segment->peer = link.peer;
     segment->ticket = ticket;

@@ -41,12 +41,12 @@ class Gateway {
   // Passes the link over `asker`, or closes that.
   void open_link(net::Fd asker, uint32_t node, const std::string& address, Instant now);
   void on(const LinkRequest& request, Instant now);
-  void on(const Segment& segment);
+  void on(const Segment& segment, Instant now);
 
   void watch(std::vector<pollfd>& fds) const;
   void serve(Instant now);
   // Sends one segment of each relayed link. Returns false if there was none.
-  bool send_segments();
+  bool send_segments(Instant now);
 
  private:
   // The first word of a connection's Purpose is Why, followed by a node; the second is a ticket.

@@ -40,16 +40,16 @@ class Gateways : public testing::Test {
         Gateway& to = from == 1 ? second_ : first_;
         if (auto* request = std::get_if<LinkRequest>(&message)) {
           ++requests_;
-          to.on({from, request->ticket, request->node}, {});
+          to.on(LinkRequest{from, request->ticket, request->node}, {});
         } else {
           ++segments_;
           std::get<Segment>(message).peer = from;
-          to.on(std::get<Segment>(message));
+          to.on(std::get<Segment>(message), {});
         }
       }
       for (Gateway* g : {&first_, &second_}) {
         g->serve({});
-        g->send_segments();
+        g->send_segments({});
       }
     }
   }
@@ -118,7 +118,7 @@ TEST_F(Gateways, A_link_between_closed_machines_is_relayed_and_outlasts_the_laun
   ::send(ends_[0].fd.get(), "y", 1, MSG_NOSIGNAL);
   ends_[0].fd.reset();
   first_.serve({});
-  ASSERT_TRUE(first_.send_segments());
+  ASSERT_TRUE(first_.send_segments({}));
   sent_.clear();
   announce(false, false);
   EXPECT_EQ(receive(1), 'y');

@@ -5,35 +5,40 @@
 namespace hemiola::fleet {
 
 void RelayStream::consume(size_t bytes) {
-  output_.erase(0, bytes);
+  output_.pop(bytes);
   consumed_ += bytes;
   owes_ack_ = owes_ack_ || bytes > 0;
 }
 
-std::optional<Segment> RelayStream::next_segment() {
-  if (sent_ == unacked_.size() && is_end_sent_ == has_input_ended_ && !owes_ack_)
+std::optional<Segment> RelayStream::next_segment(Instant now) {
+  const std::string_view unacked = unacked_.bytes();
+  if (sent_ == unacked.size() && is_end_sent_ == has_input_ended_ && !owes_ack_)
     return std::nullopt;
   Segment segment{.offset = acked_ + sent_,
                   .acked = consumed_ + has_output_ended(),
-                  .bytes = unacked_.substr(sent_, segment_bytes_)};
+                  .bytes = std::string(unacked.substr(sent_, segment_bytes_))};
+  if (!segment.bytes.empty()) window_.on_begun(segment.offset, now);
   sent_ += segment.bytes.size();
-  segment.ends = is_end_sent_ = has_input_ended_ && sent_ == unacked_.size();
+  segment.ends = is_end_sent_ = has_input_ended_ && sent_ == unacked.size();
   owes_ack_ = false;
   return segment;
 }
 
-void RelayStream::on_segment(const Segment& segment) {
+void RelayStream::on_segment(const Segment& segment, Instant now) {
   if (segment.acked > acked_) {
-    const size_t bytes = std::min<uint64_t>(segment.acked - acked_, unacked_.size());
-    unacked_.erase(0, bytes);
+    const size_t bytes = std::min<uint64_t>(segment.acked - acked_, unacked_.bytes().size());
+    unacked_.pop(bytes);
     acked_ += bytes;
+    window_.on_delivered(acked_, now);
     sent_ -= std::min(sent_, bytes);
     is_end_acked_ = segment.acked > acked_;
   }
-  const uint64_t received = consumed_ + output_.size(), end = segment.offset + segment.bytes.size();
-  if (has_peer_ended_ || segment.offset > received || end < received || end - consumed_ > window_)
+  const uint64_t received = consumed_ + output().size(),
+                 end = segment.offset + segment.bytes.size();
+  if (has_peer_ended_ || segment.offset > received || end < received ||
+      end - consumed_ > window_.most())
     return;
-  output_.append(segment.bytes, received - segment.offset);
+  output_.push(std::string_view(segment.bytes).substr(received - segment.offset));
   if (segment.ends) has_peer_ended_ = owes_ack_ = true;
 }
 

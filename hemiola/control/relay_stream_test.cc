@@ -17,7 +17,7 @@ class ModelRelay {
 
   ModelRelay(uint64_t seed, Sabotage sabotage) : random_(seed), sabotage_(sabotage) {
     for (End& end : ends_) {
-      end.stream.emplace(window_, 1 + random_.below(5));
+      end.stream.emplace(Window(1 + random_.below(window_), window_), 1 + random_.below(5));
       end.length = random_.below(60);
     }
   }
@@ -25,6 +25,7 @@ class ModelRelay {
   // Returns the first flaw, or an empty string.
   std::string run() {
     for (int step = 0; step < 20'000; ++step) {
+      now_ = now_ + milliseconds(1);
       const size_t side = random_.below(2);
       End &own = ends_[side], &other = ends_[1 - side];
       if (step < 2000 && random_.chance(0.02)) break_channel(own);
@@ -75,7 +76,7 @@ class ModelRelay {
     if (random_.chance(0.2) && std::exchange(own.must_rewind, false) &&
         sabotage_ != Sabotage::no_rewind)
       stream.rewind();
-    if (auto segment = random_.chance(0.5) ? stream.next_segment() : std::nullopt)
+    if (auto segment = random_.chance(0.5) ? stream.next_segment(now_) : std::nullopt)
       send(other, *segment);
     if (stream.is_done()) own.stream.reset();
   }
@@ -84,7 +85,7 @@ class ModelRelay {
     if (own.inbox.front().resets) {
       own.stream.reset();
     } else if (own.stream) {
-      own.stream->on_segment(own.inbox.front());
+      own.stream->on_segment(own.inbox.front(), now_);
     } else {
       send(other, {.resets = true});
     }
@@ -95,6 +96,7 @@ class ModelRelay {
   const Sabotage sabotage_;
   const size_t window_ = 1 + random_.below(12);
   End ends_[2];
+  Instant now_;
 };
 
 TEST(RelayStream, Every_byte_arrives_once_and_in_order_and_both_ends_finish) {
@@ -114,9 +116,9 @@ TEST(RelayStream, The_oracle_notices_sabotage) {
 }
 
 TEST(RelayStream, A_peer_cannot_exceed_the_window) {
-  RelayStream stream(4);
-  stream.on_segment({.bytes = "abc"});
-  stream.on_segment({.offset = 3, .bytes = "de"});
+  RelayStream stream({4, 4});
+  stream.on_segment({.bytes = "abc"}, {});
+  stream.on_segment({.offset = 3, .bytes = "de"}, {});
   EXPECT_EQ(stream.output(), "abc");
 }
 

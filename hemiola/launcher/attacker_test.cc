@@ -151,13 +151,13 @@ struct NodesOfAgents : Victims {
   void step() final {
     for (auto& [from, message] : std::exchange(relayed, {})) {
       if (const auto* request = std::get_if<LinkRequest>(&message)) {
-        gateways[1 - from].on({from, request->ticket, request->node}, {});
+        gateways[1 - from].on(LinkRequest{from, request->ticket, request->node}, {});
       } else {
         std::get<Segment>(message).peer = from;
-        gateways[1 - from].on(std::get<Segment>(message));
+        gateways[1 - from].on(std::get<Segment>(message), {});
       }
     }
-    for (Gateway& gateway : gateways) gateway.serve({}), gateway.send_segments();
+    for (Gateway& gateway : gateways) gateway.serve({}), gateway.send_segments({});
     acceptor.step(), dialler.step();
   }
 

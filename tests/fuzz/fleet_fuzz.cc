@@ -113,10 +113,10 @@ class Receiver {
   }
   void on(const Segment& segment) {
     stream_.write(std::string(stream_.room(), 'x'));
-    stream_.on_segment(segment);
+    stream_.on_segment(segment, {});
     HEMIOLA_CHECK(stream_.output().size() <= kWindow && stream_.room() <= kWindow);
     stream_.consume(stream_.output().size() / 2);
-    stream_.next_segment();
+    stream_.next_segment({});
   }
   void on(const Offer& offer) { (disk_ ? *disk_ : disk_.emplace()).incoming().on(offer); }
   void on(const Chunk& chunk) {
@@ -151,7 +151,7 @@ class Receiver {
   Instant now_;
   uint64_t instances_ = 0;
   std::optional<Roster> roster_{std::in_place, SavedAttempt{}, kSilenceLimit, now_};
-  RelayStream stream_{kWindow, 2};
+  RelayStream stream_{{kWindow, kWindow}, 2};
   std::optional<Disk> disk_;  // made on demand, because it is slow
 };
 
