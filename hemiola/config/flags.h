@@ -31,6 +31,8 @@ struct Flags {
   ResumeFlags resume;
   // The launcher has the checkpoints below this number, which this machine may not see.
   uint32_t next_checkpoint = 1;
+  // If the launcher has restarted the job: the time from the last attempt's end to this process.
+  double paused_seconds = 0;
 
   // What to print, as in the struct Output (hemiola/events.h).
   bool json = false;

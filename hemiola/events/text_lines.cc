@@ -68,7 +68,7 @@ std::string survived_line(const Summary& s) {
   add(h.lost, "lost");
   add(h.left, "left");
   add(h.joined, "joined");
-  text += " reconfigured in " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
+  text += " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
           " at most";
   if (h.blocks_reassigned > 0) text += "; " + counted(h.blocks_reassigned, "block") + " reassigned";
   if (s.replicas_lost() > 0) {

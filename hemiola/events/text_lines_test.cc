@@ -74,7 +74,7 @@ TEST(TextLines, The_result_of_a_run_that_lost_nodes_shows_the_cost_of_the_failur
   History::Counts& h = s.totals.history;
   EXPECT_EQ(result_lines(s, "x").find("nodes:"), std::string::npos);
   h = {.changes = 3, .lost = 2, .left = 0, .joined = 2, .paused = 0.5, .longest_pause = 0.25};
-  EXPECT_NE(result_lines(s, "x").find("\nnodes:   2 lost, 2 joined, reconfigured in 500 ms, "
+  EXPECT_NE(result_lines(s, "x").find("\nnodes:   2 lost, 2 joined, paused for 500 ms, "
                                       "250 ms at most\n"),
             std::string::npos)
       << result_lines(s, "x");

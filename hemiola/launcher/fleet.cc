@@ -199,6 +199,8 @@ uint32_t Fleet::begin(const Flags& flags) {
 void Fleet::start(const NodePlace& place, uint32_t restarts) {
   StartupMessage startup = startup_message_for(roster_.common_startup(), place, restarts);
   startup.flags.next_checkpoint = results_.next_checkpoint();
+  if (paused_since_ && place.precedes_job)
+    startup.flags.paused_seconds = (steady_now() - *paused_since_).seconds();
   const bool is_first =
       place.self == NodeId{0} && place.precedes_job && roster_.has(roster_.leader());
   for (size_t n = 0; is_first && n < options_.inputs.size(); ++n) {
@@ -210,6 +212,7 @@ void Fleet::start(const NodePlace& place, uint32_t restarts) {
 // Machines may return or be replaced, so a job that has ended for the lack of them starts again.
 void Fleet::end(JobPolicy::Result& result) {
   first_files_.clear();
+  if (roster_.membership().nodes() > 0) paused_since_ = steady_now();
   const bool has_succeeded =
       result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
   if (has_succeeded && !refusals_.empty()) {

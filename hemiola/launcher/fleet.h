@@ -110,6 +110,7 @@ class Fleet {
   WriteQueue output_, errors_, events_;
   std::string last_notice_;
   Instant next_refusal_notice_;
+  std::optional<Instant> paused_since_;  // the end of the last attempt that had begun
 
   bool has_begun_ = false;  // an attempt
   std::optional<Instant> lacks_machines_since_;

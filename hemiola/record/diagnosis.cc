@@ -642,6 +642,12 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
   std::vector<std::string> sentences;
   for (size_t i = 0; i < incidents.size(); ++i) {
     const Incident incident = incidents[i];
+    if (incident.kind == Incident::Kind::restarted) {
+      sentences.push_back(
+          fmt::format("All nodes were started again after {}; training paused for {}.",
+                      human_seconds(incident.time), human_seconds(incident.pause_seconds)));
+      continue;
+    }
     std::string text = fmt::format("Node {} {} after {}", incident.node,
                                    kIncidentNames[static_cast<size_t>(incident.kind)],
                                    human_seconds(incident.time));
@@ -660,6 +666,23 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
   if (record.facts.rows_lost > 0) {
     sentences.push_back(fmt::format("{} rows of the model have lost updates.",
                                     human_count(static_cast<double>(record.facts.rows_lost))));
+  }
+  return sentences;
+}
+
+std::vector<std::string> machine_sentences(const RunFacts& facts) {
+  std::vector<std::string> sentences;
+  for (const MachineFacts& machine : facts.machines) {
+    std::string text =
+        fmt::format("{} computed {} of the last examples", machine.name, percent(machine.share));
+    if (machine.step_with > 0 && machine.step_without > 0) {
+      text += fmt::format(", and made the job {}{:.2f} times as fast: {} took {} instead of {}",
+                          machine.is_measured ? "" : "an estimated ",
+                          machine.step_without / machine.step_with,
+                          facts.micro_batches ? "a step" : "a pass over the data",
+                          human_seconds(machine.step_with), human_seconds(machine.step_without));
+    }
+    sentences.push_back((machine.problem.empty() ? text : machine.problem) + ".");
   }
   return sentences;
 }
@@ -687,7 +710,7 @@ std::vector<Finding> findings_of(const RunRecord& record) {
 }  // namespace
 
 Diagnosis diagnose(const RunRecord& record) {
-  return {findings_of(record), incident_sentences(record)};
+  return {findings_of(record), incident_sentences(record), machine_sentences(record.facts)};
 }
 
 Json to_json(const Diagnosis& diagnosis) {
@@ -703,7 +726,8 @@ Json to_json(const Diagnosis& diagnosis) {
   }
   return Json::Object{
       {"findings", std::move(findings)},
-      {"incidents", Json::Array(diagnosis.incidents.begin(), diagnosis.incidents.end())}};
+      {"incidents", Json::Array(diagnosis.incidents.begin(), diagnosis.incidents.end())},
+      {"machines", Json::Array(diagnosis.machines.begin(), diagnosis.machines.end())}};
 }
 
 }  // namespace hemiola::record

@@ -46,9 +46,34 @@ void NodeRecorder::observe(const RunEvent& event) {
   }
 }
 
+void NodeRecorder::observe_pause(Instant began, bool has_averaged) {
+  const Instant now = now_();
+  const std::lock_guard lock(mutex_);
+  if (observations_.size() >= kMaxWaitingObservations) return;
+  observations_.push_back({has_averaged ? Observation::Kind::mean : Observation::Kind::pause,
+                           now,
+                           {},
+                           (now - began).seconds()});
+}
+
+void NodeRecorder::observe_restart(double paused_seconds) {
+  const std::lock_guard lock(mutex_);
+  observations_.push_back({Observation::Kind::restart, now_(), {}, paused_seconds});
+}
+
 void NodeRecorder::set_table_names(std::vector<std::string> names) {
   const std::lock_guard lock(mutex_);
   table_names_ = std::move(names);
+}
+
+void NodeRecorder::set_machines(std::vector<MachineFacts> machines) {
+  const std::lock_guard lock(mutex_);
+  machines_ = std::move(machines);
+}
+
+std::vector<MachineFacts> NodeRecorder::machines() {
+  const std::lock_guard lock(mutex_);
+  return machines_;
 }
 
 void NodeRecorder::merge(ProcessRecord process) {
@@ -148,7 +173,7 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
   ProcessUsage usage = tracer_.take_sent();
   read_meters(now, usage);
   own_.add(range(std::exchange(measured_at_, now), now), usage);
-  for (const auto& [kind, local_time, metric] : std::exchange(observations_, {})) {
+  for (const auto& [kind, local_time, metric, length] : std::exchange(observations_, {})) {
     const double time = seconds_at(local_time);
     if (kind == Observation::Kind::metric) own_.add_metric(metric.name, time, metric.value);
     if (kind == Observation::Kind::plotted_metric)
@@ -156,6 +181,10 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
     if (kind == Observation::Kind::checkpoint)
       own_.add_incident({Incident::Kind::checkpoint, time});
     if (kind == Observation::Kind::end_of_pause) own_.end_pause(time);
+    if (kind == Observation::Kind::pause || kind == Observation::Kind::mean)
+      own_.add_pause({std::max(time - length, 0.0), time}, kind == Observation::Kind::mean);
+    if (kind == Observation::Kind::restart)
+      own_.add_incident({Incident::Kind::restarted, time, 0, length});
   }
   if (!with_resources) return;
   tracer_.describe_links(own_.process());

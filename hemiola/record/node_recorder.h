@@ -41,7 +41,12 @@ class NodeRecorder {
   WorkerMeter& meter(size_t worker) { return meters_[worker]; }
   Instant now() const { return now_(); }
   void observe(const RunEvent& event);
+  // The workers have just ended a pause between two steps. See ProcessRecorder::add_pause().
+  void observe_pause(Instant began, bool has_averaged);
+  void observe_restart(double paused_seconds);
   void set_table_names(std::vector<std::string> names);
+  void set_machines(std::vector<MachineFacts> machines);
+  std::vector<MachineFacts> machines();
   // Adds the record of another process, which may be one that ran before the run was resumed.
   void merge(ProcessRecord process);
   // Merges only a process's latest intervals, and keeps the known incidents if `update` has none.
@@ -87,10 +92,19 @@ class NodeRecorder {
  private:
   // A `metric` is the loss or a metric of an epoch, and a `plotted_metric` comes from the program.
   struct Observation {
-    enum class Kind : uint8_t { metric, plotted_metric, checkpoint, end_of_pause };
+    enum class Kind : uint8_t {
+      metric,
+      plotted_metric,
+      checkpoint,
+      end_of_pause,
+      pause,
+      mean,
+      restart
+    };
     Kind kind{};
     Instant time;
     Metric metric = {};
+    double seconds = 0;  // of the last three kinds, up to `time`
   };
 
   ProcessRecorder::TimeRange range(Instant begin, Instant end) const {
@@ -115,6 +129,7 @@ class NodeRecorder {
   RunRecord others_;
   std::vector<Observation> observations_;  // that are not in own_ yet
   std::vector<std::string> table_names_;
+  std::vector<MachineFacts> machines_;
 };
 
 }  // namespace hemiola::record

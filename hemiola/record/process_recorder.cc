@@ -90,11 +90,28 @@ void ProcessRecorder::end_pause(double time) {
   for (Incident& incident : process_.incidents) {
     const bool was_paused = incident.time + incident.pause_seconds > last_pause_ended_ &&
                             incident.time + incident.pause_seconds <= time;
-    if (incident.kind == Incident::Kind::checkpoint || !was_paused) continue;
+    if (incident.kind >= Incident::Kind::checkpoint || !was_paused) continue;
     incident.pause_seconds = time - incident.time;
     changes_.incidents = true;
   }
   last_pause_ended_ = time + 1e-6;  // the margin exceeds any rounding error
+}
+
+void ProcessRecorder::add_pause(TimeRange pause, bool has_averaged) {
+  for (Incident& incident : process_.incidents) {
+    if (incident.kind >= Incident::Kind::checkpoint || incident.time > pause.end) continue;
+    if (incident.time >= pause.begin) {
+      incident.time = pause.begin;
+      incident.pause_seconds = pause.end - pause.begin;
+    } else if (has_averaged && incident.time >= last_mean_ended_) {
+      incident.pause_seconds += pause.end - pause.begin;
+    } else {
+      continue;
+    }
+    changes_.incidents = true;
+  }
+  last_pause_ended_ = std::max(last_pause_ended_, pause.end + 1e-6);
+  if (has_averaged) last_mean_ended_ = pause.end;
 }
 
 // Checkpoints are dropped first, because a long run has many, and failures matter more.

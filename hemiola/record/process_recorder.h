@@ -38,6 +38,9 @@ class ProcessRecorder {
   void add_metric(const std::string& name, double time, double value,
                   size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
+  // A membership change within the pause is the reason for all of it. One since the last pause is
+  // the reason for a mean of the replicas.
+  void add_pause(TimeRange pause, bool has_averaged);
   // Sets `pause_seconds` of the incidents since the last call, other than checkpoints.
   void end_pause(double time);
 
@@ -52,6 +55,7 @@ class ProcessRecorder {
 
   ProcessRecord process_;
   Changes changes_;
+  double last_mean_ended_ = 0;
   double last_pause_ended_ = 0;
   std::deque<TimeRange> suspensions_;  // the latest 64
   std::set<std::string> metric_names_;

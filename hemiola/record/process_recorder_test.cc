@@ -52,6 +52,17 @@ TEST(ProcessRecorder, Time_in_which_a_process_was_suspended_counts_as_stalled_no
   EXPECT_NEAR(total.waited_for[7], 1, 1e-9);
 }
 
+TEST(ProcessRecorder, A_change_is_charged_with_the_pause_around_it_or_the_mean_after_it) {
+  ProcessRecorder recorder({});
+  recorder.add_incident({Incident::Kind::failed, 5, 1, 1});
+  recorder.add_pause({8, 18}, true);
+  recorder.add_pause({20, 30}, true);
+  recorder.add_incident({Incident::Kind::joined, 42, 1, 1});
+  recorder.add_pause({40, 60}, true);
+  EXPECT_EQ(recorder.process().incidents[0].pause_seconds, 11);
+  EXPECT_EQ(recorder.process().incidents[1].pause_seconds, 20);
+}
+
 TEST(ProcessRecorder, Changes_begin_at_the_earliest_interval_that_was_touched) {
   ProcessRecorder recorder({});
   recorder.begin(0);

@@ -151,6 +151,16 @@ Json facts_json(const RunFacts& facts) {
   for (const TableFacts& table : facts.tables) {
     tables.push_back(Json::Object{{"name", table.name}, {"rows", table.rows}, {"dim", table.dim}});
   }
+  Json::Array machines;
+  for (const MachineFacts& m : facts.machines) {
+    machines.push_back(Json::Object{{"name", m.name},
+                                    {"takes_part", m.takes_part},
+                                    {"share", m.share},
+                                    {"step_with", m.step_with},
+                                    {"step_without", m.step_without},
+                                    {"is_measured", m.is_measured},
+                                    {"problem", m.problem}});
+  }
   return Json::Object{{"id", facts.id},
                       {"job", facts.job},
                       {"model", facts.model},
@@ -169,6 +179,7 @@ Json facts_json(const RunFacts& facts) {
                       {"sums_in_float32", facts.sums_in_float32},
                       {"dense_values", facts.dense_values},
                       {"tables", std::move(tables)},
+                      {"machines", std::move(machines)},
                       {"settings", Json::Object(facts.settings.begin(), facts.settings.end())},
                       {"written_settings",
                        Json::Array(facts.written_settings.begin(), facts.written_settings.end())}};
@@ -353,6 +364,12 @@ RunFacts facts_in(const Fields& fields) {
   for (const Json& element : fields.list("tables")) {
     const Fields table = fields.nested(element);
     facts.tables.push_back({table.text("name"), table.large_whole("rows"), table.whole("dim")});
+  }
+  for (const Json& element : fields.list("machines")) {
+    const Fields m = fields.nested(element);
+    facts.machines.push_back({m.text("name"), m.flag("takes_part"), m.number("share"),
+                              m.number("step_with"), m.number("step_without"),
+                              m.flag("is_measured"), m.text("problem")});
   }
   for (const auto& [key, value] : fields.entries("settings")) {
     facts.settings[replace_control_characters(key)] = fields.text_in(value, "settings");

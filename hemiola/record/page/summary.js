@@ -66,12 +66,12 @@ function runHeader(run, isLive) {
 const evidenceList = (sentences) =>
   element("ul", sentences.map((sentence) => element("li", prose(sentence))));
 
-function incidentList(sentences) {
+function foldedList(id, sentences) {
   const shown = 4;
   if (sentences.length <= shown) return evidenceList(sentences);
   const rest = sentences.slice(shown - 1);
   return [evidenceList(sentences.slice(0, shown - 1)),
-          foldout("more-incidents", `${rest.length} more`, evidenceList(rest))];
+          foldout(id, `${rest.length} more`, evidenceList(rest))];
 }
 
 function furtherFinding(finding) {
@@ -80,7 +80,7 @@ function furtherFinding(finding) {
     evidenceList(finding.evidence), finding.advice && element("p", finding.advice));
 }
 
-function verdictPanel({diagnosis: {findings: [first, ...further], incidents}}) {
+function verdictPanel({diagnosis: {findings: [first, ...further], incidents, machines}}) {
   // A part with more text gets a wider column, so that all are about equally high.
   const part = (title, content) => {
     const column = element("div", element("h3", title), content);
@@ -92,6 +92,7 @@ function verdictPanel({diagnosis: {findings: [first, ...further], incidents}}) {
     element("div.parts",
       first.evidence.length > 0 && part("Evidence", evidenceList(first.evidence)),
       first.advice !== "" && part("What to try", element("p", first.advice)),
-      incidents.length > 0 && part("Incidents", incidentList(incidents))),
+      incidents.length > 0 && part("Incidents", foldedList("more-incidents", incidents)),
+      machines.length > 0 && part("Machines", foldedList("more-machines", machines))),
     further.length > 0 && element("div.further", further.map(furtherFinding))), {id: "verdict"});
 }

@@ -6,6 +6,7 @@ const INCIDENTS = {
   left: {colour: "muted", glyph: "▼", describe: (node) => `Node ${node} left`},
   joined: {colour: "success", glyph: "▲", describe: (node) => `Node ${node} joined`},
   checkpoint: {colour: "muted", glyph: "◆", describe: () => "Checkpoint"},
+  restarted: {colour: "failure", glyph: "↻", describe: () => "All nodes restarted"},
 };
 const MARK_LANE = 22;  // the height of the strip of marks above the rows
 const NARROWEST_CELL = 5;  // narrower intervals would look like noise, and are joined

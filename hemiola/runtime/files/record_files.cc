@@ -92,6 +92,7 @@ uint64_t RecordFiles::fingerprint_of_file() const {
 std::optional<record::RunRecord> RecordFiles::write_record() {
   if (keeps_record_) return std::nullopt;
   facts_.generation = generation_;
+  facts_.machines = recorder_.machines();
   if (fingerprint_of_file() != known_fingerprint_) {
     const auto other = record_in(folder_);
     if (other && other->facts.generation > facts_.generation) return std::nullopt;

@@ -7,12 +7,33 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <utility>
 
+#include "hemiola/control/this_process.h"
 #include "hemiola/runtime/files/record_files.h"
 #include "hemiola/runtime/worker/generation.h"
 
 namespace hemiola::runtime {
+namespace {
+
+// The history knows only how long the nodes took to form each membership.
+void take_pauses_from(record::NodeRecorder& recorder, History::Counts& history) {
+  const record::RunRecord run{.processes = recorder.processes()};
+  std::map<double, double> pauses;  // by time, because one change may have several incidents
+  for (const record::Incident& incident : run.last_attempt().incidents()) {
+    if (incident.kind < record::Incident::Kind::checkpoint)
+      pauses[incident.time] = incident.pause_seconds;
+  }
+  double total = 0;
+  for (const auto& [time, pause] : pauses) {
+    total += pause;
+    history.longest_pause = std::max(history.longest_pause, pause);
+  }
+  history.paused = std::max(history.paused, total);
+}
+
+}  // namespace
 
 RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
                      bool simulated, bool continues, std::function<void(Summary&)> complete)
@@ -87,6 +108,8 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
     emit_and_record(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
                                  counts.joined, counts.left});
   } else if (!std::exchange(has_started_, true)) {
+    if (recorder_ && flags_.paused_seconds > 0)
+      recorder_->observe_restart(flags_.paused_seconds + process_age());
     events().emit(RunStarted{flags_.run_folder, flags_.resume.path, summary_.nodes,
                              summary_.workers, summary_.sync});
   }
@@ -137,6 +160,7 @@ void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals,
   add_records(records, false, 0);
   summary_.epochs.assign(records.begin(), records.end());  // the last may have more metrics now
   for (const EpochRecord& record : records) totals.samples += record.samples;
+  if (recorder_) take_pauses_from(*recorder_, totals.history);
   summary_.membership_changes = totals.membership_changes;
   summary_.totals = std::move(totals);
   summary_.seconds = seconds;

@@ -32,6 +32,13 @@ class MeteredWorker {
     if (meter_) meter_->count_block();
   }
 
+  // Runs a pause between two steps or epochs, and tells the record how long it took.
+  void measure_pause(const std::function<void()>& pause, bool averages = false) const {
+    const Instant began = recorder_ ? recorder_->now() : Instant{};
+    pause();
+    if (recorder_) recorder_->observe_pause(began, averages);
+  }
+
   WorkerSample sample() const;  // may be called in any thread
 
   class Scope {

@@ -45,6 +45,7 @@ struct Diagnosis {
   // A sentence for each node that has failed, left or joined, and one if a failure has made
   // parameters lose their latest updates.
   std::vector<std::string> incidents;
+  std::vector<std::string> machines;  // a sentence about the gain from each of RunFacts::machines
 };
 
 Diagnosis diagnose(const RunRecord& record);

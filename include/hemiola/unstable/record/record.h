@@ -146,14 +146,15 @@ struct HotRow {
 
 // Something that happened to the job at one moment.
 struct Incident {
-  enum class Kind : uint8_t { failed, left, joined, checkpoint };
+  enum class Kind : uint8_t { failed, left, joined, checkpoint, restarted };
   Kind kind{};
   double time = 0;
-  uint32_t node = 0;         // the node that failed, left gracefully or joined
-  double pause_seconds = 0;  // how long that membership change paused training
+  uint32_t node = 0;  // the node that failed, left gracefully or joined
+  // From the last step before it to the first after it. The time axis lacks the pause of a restart.
+  double pause_seconds = 0;
 };
-inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
-                                                                   "checkpoint"};
+inline constexpr std::array<std::string_view, 5> kIncidentNames = {"failed", "left", "joined",
+                                                                   "checkpoint", "restarted"};
 
 // The measurements of one process. A node has several of these if its process was replaced.
 struct ProcessRecord {
@@ -201,6 +202,18 @@ struct TableFacts {
   uint32_t dim = 0;   // the length of a row
 };
 
+// What a machine has done for the job, as of the last steps.
+struct MachineFacts {
+  std::string name;
+  bool takes_part = true;  // otherwise it is a standby
+  double share = 0;        // of the examples
+  // The seconds of a step, or of a pass over blocks, with and without it; 0 if not known. Unless
+  // `is_measured`, one of them is an estimate.
+  double step_with = 0, step_without = 0;
+  bool is_measured = false;
+  std::string problem;  // a sentence, if it does not help
+};
+
 // What is known about the run as a whole.
 struct RunFacts {
   // A run is `stopped` if it has shut down early because it was asked to.
@@ -232,6 +245,7 @@ struct RunFacts {
   bool sums_in_float32 = false;  // those gradients are summed as floats, and not in fixed point
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;
+  std::vector<MachineFacts> machines;  // empty unless the job has several
 
   std::map<std::string, std::string> settings;  // as text
   std::vector<std::string> written_settings;    // the keys of those that the user has set
