@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 40;
+inline constexpr uint16_t kWireVersion = 41;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -119,9 +119,14 @@ enum class Kind : uint16_t {
   memory_address = 0x0527,       // where the sender's shared memory is
   memory_addresses = 0x0528,     // the same of all nodes, from the leader
   send_state = 0x0530,           // tells a node to send its state to other nodes
-  state_chunk = 0x0531,
-  state_chunk_received = 0x0532,
-  state_received = 0x0533,    // the node has the whole state
+  state_offer = 0x0531,          // this and the next six: steps/state_transfer.h
+  state_sample_wanted = 0x0532,
+  state_sample = 0x0533,
+  state_wanted = 0x0534,
+  state_chunk = 0x0535,
+  state_complete = 0x0536,
+  state_released = 0x0537,
+  state_received = 0x0538,    // the node has the whole state
   local_step_begun = 0x0540,  // a node begins a local step
   local_step_plan = 0x0541,   // the node's micro-batches in a local step
 

@@ -6,13 +6,47 @@
 #include <tuple>
 
 namespace hemiola::steps {
+namespace {
+
+// A node that always arrives late may never be measured.
+constexpr uint32_t kMostWarmUpSteps = 8;
+
+// See StepWork::bytes. A sum goes to its owner, and a float comes back.
+double bytes_of_sum(const Options& options, const StepOutcome& outcome) {
+  double values = 0;
+  for (size_t t = 0; t < options.tensors.size(); ++t)
+    values += has_sum(outcome.largest[t]) ? static_cast<double>(options.tensors[t].size) : 0;
+  return values * (options.precision == SumPrecision::fixed64 ? 12 : 8);
+}
+
+}  // namespace
+
+void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now) {
+  bool are_measured = true;
+  for (NodeId node{0}; node.value < nodes_; ++node.value) {
+    sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
+    are_measured = are_measured && estimates.speed_of(node).settled() > 0;
+  }
+  sample_.is_warm_up = !is_warm_;
+  sample_.has_ended = has_ended;
+  cluster_.on_step(sample_, now);
+  if (!has_ended) return;
+  std::ranges::fill(sample_.nodes, NodeSpeed{});
+  last_step_ended_ = now;
+  ++steps_ended_;
+  // The first local steps are planned at once.
+  const uint64_t least =
+      sample_.work.kind == StepWork::Kind::local ? 2 * LocalPlanner::kLookAhead : 1;
+  is_warm_ = steps_ended_ >= (are_measured ? least : kMostWarmUpSteps);
+}
 
 Coordinator::Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster)
     : options_(options),
       nodes_(static_cast<uint32_t>(names.size())),
       cluster_(std::move(cluster)),
       meeting_(std::move(names)),
-      scheduler_(nodes_, options.tuning.time_between_assignments) {
+      scheduler_(nodes_, options.tuning.time_between_assignments),
+      sample_{.nodes = std::vector<NodeSpeed>(nodes_)} {
   cluster_.defer_departures(true);
 }
 
@@ -24,7 +58,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       if (statuses_.size() == nodes_) resume(out);
       return;
     case Kind::arrival:
-      on_arrival(message.from, decode<Arrival>(message.body), out);
+      on_arrival(message.from, decode<Arrival>(message.body), now, out);
       break;
     case Kind::state_received:
       meeting_.on_state_received(message.from);
@@ -32,7 +66,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       cluster_.defer_departures(!meeting_.all_have_model());
       break;
     case Kind::local_step_begun:
-      return on_local_step(message.from, decode<LocalStepBegun>(message.body), out);
+      return on_local_step(message.from, decode<LocalStepBegun>(message.body), now, out);
     case Kind::claim:
       on_claim(message.from, decode<Claim>(message.body), now, out);
       break;
@@ -42,11 +76,12 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     case Kind::micro_batches_added:
       for (MicroBatchReport& report : decode<MicroBatchesAdded>(message.body).reports) {
         add_report(std::move(report));
+        ++sample_.nodes[message.from.value].micro_batches;
       }
       break;
     case Kind::has_result: {
       const uint32_t needed = options_.tuning.sabotage == Sabotage::commits_early ? 1 : nodes_;
-      if (outcome_ && ++nodes_with_result_ == needed) commit(out);
+      if (outcome_ && ++nodes_with_result_ == needed) commit(now, out);
       break;
     }
     default:
@@ -91,41 +126,62 @@ void Coordinator::resume_planning(Outbox& out) {
     furthest.pause_at = std::max(furthest.pause_at, status.planning.pause_at);
   }
   if (options_.tuning.sabotage == Sabotage::forgets_plans) furthest.planned_steps = 0;
-  planner_.emplace(nodes_, furthest);
-  for (const auto& [node, status] : statuses_) planner_->set_has_model(node, status.has_model);
+  planner_.emplace(nodes_, furthest, options_.rounds);
+  for (const auto& [node, status] : statuses_) {
+    planner_->set_has_model(node, status.has_model);
+    planner_->set_speed(node, SpeedEstimate(status.micro_batch_seconds));
+    scheduler_.set_speed(node, SpeedEstimate(status.micro_batch_seconds));
+  }
   if (furthest.planned_steps == 0) return;
   send_to_all(Kind::local_step_plan, encode(LocalStepPlan{furthest, {}}), out);
 }
 
-void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Outbox& out) {
+void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out) {
   require_well_formed(planner_.has_value());
   begun.wants_pause = begun.wants_pause || cluster_.is_stopping();
-  for (const auto& [to, plan] : planner_->on_step_begun(node, begun)) {
+  if (sample_.work.kind != StepWork::Kind::local) {  // the warm start is over, if there was one
+    sample_ = {options_.local_work, std::vector<NodeSpeed>(nodes_)};
+    steps_ended_ = 0;
+    is_warm_ = false;
+    for (NodeId n{0}; n.value < nodes_; ++n.value) planner_->set_speed(n, scheduler_.speed_of(n));
+  }
+  sample_.work.micro_batches = begun.micro_batches;
+  // The job advances as fast as it is planned.
+  for (const auto& [to, plan] : planner_->on_step_begun(node, begun, now)) {
     out.send(to, Kind::local_step_plan, encode(plan));
+    sample_.nodes[to.value].micro_batches = plan.share.end - plan.share.first;
+    if (to.value + 1 == nodes_) report_step(*planner_, true, now);
   }
 }
 
-void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Outbox& out) {
+void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out) {
   const bool is_first = !meeting_.position();
   if (auto mismatch = meeting_.on_arrival(node, arrival)) {
     has_failed_ = true;  // the others wait until that node's failure ends the generation or the job
     return out.send(mismatch->junior, Kind::steps_failed,
                     encode(StepsFailed{std::move(mismatch->why)}));
   }
-  if (is_first && arrival.is_step()) open_scheduler();
+  if (!arrival.is_step()) return planner_.value().on_arrival(node);
+  if (steps_ended_ > 0)
+    sample_.nodes[node.value].update_seconds = (now - last_step_ended_).seconds();
+  if (is_first) open_scheduler(now);
 }
 
-void Coordinator::open_scheduler() {
+void Coordinator::open_scheduler(Instant now) {
   std::vector<bool> accepted(meeting_.position()->micro_batches);
   for (const auto& [index, report] : reports_) {
     require_well_formed(index < accepted.size());
     accepted[index] = true;
   }
-  scheduler_.open(open_.step, std::move(accepted));
+  scheduler_.open(open_.step, std::move(accepted), now);
 }
 
 void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
+  scheduler_.on_round_trip(node, claim.round_trip);
+  const bool ends_lease = claim.accepted;
   claim.accepted = scheduler_.claim(node, claim.step, claim.index, now);
+  if (ends_lease) return;
+  claim.micro_batch_seconds = scheduler_.speed_of(node).settled();
   if (options_.tuning.sabotage == Sabotage::accepts_duplicates) {
     claim.accepted = claim.step == open_.step && !outcome_;
   }
@@ -150,7 +206,7 @@ void Coordinator::advance(Instant now, Outbox& out) {
   }
   // The sum overwrites the last step's result, so all programs must have finished with that.
   if (meeting_.all_have_proceeded() && reports_.size() == position.micro_batches) {
-    begin_sum_or_repeat(out);
+    begin_sum_or_repeat(now, out);
     if (outcome_) return;
   }
   const auto decisions = scheduler_.assign(now);
@@ -185,7 +241,7 @@ StepOutcome Coordinator::outcome_of_reports() const {
   return outcome;
 }
 
-void Coordinator::begin_sum_or_repeat(Outbox& out) {
+void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
   StepOutcome outcome = outcome_of_reports();
   const bool has_ranges = options_.precision == SumPrecision::fixed64 &&
                           options_.tuning.sabotage != Sabotage::ignores_overflow;
@@ -196,8 +252,10 @@ void Coordinator::begin_sum_or_repeat(Outbox& out) {
   }
   if (!out_of_range) {
     send_to_all(Kind::begin_sum, encode(outcome), out);
+    sample_.work = {.micro_batches = outcome.micro_batches,
+                    .bytes = bytes_of_sum(options_, outcome)};
     outcome_ = std::move(outcome);
-    return;
+    return report_step(scheduler_, false, now);
   }
   out.log(Level::info,
           fmt::format("step {} is repeated, because `{}` needs a different fixed-point range",
@@ -209,11 +267,12 @@ void Coordinator::begin_sum_or_repeat(Outbox& out) {
   ++open_.repeats;
   reports_.clear();
   send_to_all(Kind::open_step, encode(open_), out);
-  open_scheduler();
+  open_scheduler(now);
   for (NodeId node{0}; node.value < nodes_; ++node.value) scheduler_.set_idle(node);
 }
 
-void Coordinator::commit(Outbox& out) {
+void Coordinator::commit(Instant now, Outbox& out) {
+  report_step(scheduler_, true, now);
   for (size_t tensor = 0; tensor < open_.ranges.size(); ++tensor) {
     open_.ranges[tensor] = open_.ranges[tensor].after(outcome_->largest[tensor]);
   }

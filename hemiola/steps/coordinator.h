@@ -27,6 +27,7 @@ struct ClusterLink {
   // Nodes that ask to leave must wait while new nodes lack the model, because a leaving node might
   // be the last one that has it.
   std::function<void(bool)> defer_departures = [](bool) {};
+  std::function<void(const StepSample&, Instant)> on_step = [](const StepSample&, Instant) {};
 };
 
 class Coordinator {
@@ -41,18 +42,20 @@ class Coordinator {
   // Continues the training from the statuses of all nodes.
   void resume(Outbox& out);
   void resume_planning(Outbox& out);
-  void on_local_step(NodeId node, LocalStepBegun begun, Outbox& out);
-  void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
+  void on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out);
+  void on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out);
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
   void add_report(MicroBatchReport report);
   // Lets waiting nodes continue and assigns micro-batches. Calls begin_sum_or_repeat() once all
   // nodes are in the step and all its micro-batches are reported.
   void advance(Instant now, Outbox& out);
-  void open_scheduler();
+  void open_scheduler(Instant now);
   StepOutcome outcome_of_reports() const;
   // The step is repeated with new ranges if a gradient did not fit its fixed-point range.
-  void begin_sum_or_repeat(Outbox& out);
-  void commit(Outbox& out);
+  void begin_sum_or_repeat(Instant now, Outbox& out);
+  void commit(Instant now, Outbox& out);
+  // Completes sample_ with the estimates of the scheduler or the planner, and passes it on.
+  void report_step(const auto& estimates, bool has_ended, Instant now);
   void send_to_all(Kind kind, const Bytes& body, Outbox& out) const;
   void fail(StepsFailed failure, Outbox& out);
 
@@ -65,8 +68,12 @@ class Coordinator {
   std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
   bool has_failed_ = false;
   std::optional<Instant> timer_;  // when the earliest pending timer fires
+  uint32_t steps_ended_ = 0;
+  bool is_warm_ = false;  // see StepSample::is_warm_up
+  Instant last_step_ended_;
 
   // The state of the open step.
+  StepSample sample_;
   OpenStep open_;
   std::map<uint32_t, MicroBatchReport> reports_;  // by micro-batch
   std::optional<StepOutcome> outcome_;            // set during the all-reduce

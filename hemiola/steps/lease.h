@@ -1,7 +1,7 @@
 // A node's progress through an Assignment.
 //
 // With hundreds of nodes and short micro-batches, the leader could not answer a claim for each, so
-// it leases all but the last of an assignment. The claim of the last one also asks for more work.
+// it leases all but the last of an assignment. The claim of the last one only asks for more work.
 //
 // If the leader revokes the lease, the node gives back the micro-batches that it has not begun. The
 // event loop does this, so a stalled program does not hold up the step.

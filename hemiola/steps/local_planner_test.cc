@@ -9,8 +9,18 @@ namespace {
 
 class LocalPlannerTest : public testing::Test {
  protected:
+  LocalPlannerTest() { set_seconds({1, 1, 1}); }
+
+  void set_seconds(const std::vector<double>& seconds) {
+    for (NodeId n{0}; n.value < 3; ++n.value)
+      planner_.set_speed(n, SpeedEstimate(seconds[n.value]));
+  }
+
+  // A step takes two seconds.
   void begin(uint32_t node, uint64_t step, bool wants_pause = false) {
-    for (const auto& [to, plan] : planner_.on_step_begun(NodeId{node}, {step, 6, wants_pause})) {
+    const Instant now = Instant{} + seconds(2 * static_cast<double>(step));
+    for (const auto& [to, plan] :
+         planner_.on_step_begun(NodeId{node}, {step, 6, wants_pause}, now)) {
       sizes_[plan.planning.planned_steps - 1].push_back(plan.share.end - plan.share.first);
       pause_at_ = plan.planning.pause_at;
     }
@@ -22,13 +32,36 @@ class LocalPlannerTest : public testing::Test {
   uint64_t pause_at_ = 0;
 };
 
+TEST_F(LocalPlannerTest, The_shares_follow_the_speeds) {
+  set_seconds({0.5, 2, 2});
+  begin(0, 0);
+  EXPECT_EQ(sizes_[0], (Sizes{4, 1, 1}));
+}
+
 TEST_F(LocalPlannerTest, A_node_that_falls_behind_gets_no_shares_until_it_catches_up) {
   for (uint64_t step = 0; step < 6; ++step) begin(0, step), begin(1, step);
-  EXPECT_EQ(sizes_[LocalPlanner::kMaxBacklog - 1], (Sizes{2, 2, 2}));
-  EXPECT_EQ(sizes_[LocalPlanner::kMaxBacklog], (Sizes{3, 3, 0}));
-  begin(2, 3);
+  EXPECT_LE(sizes_[6][2] + sizes_[7][2], 1u);
+  begin(2, 6);
   begin(0, 6);
-  EXPECT_EQ(sizes_[6 + LocalPlanner::kLookAhead], (Sizes{2, 2, 2}));
+  EXPECT_GE(sizes_[6 + LocalPlanner::kLookAhead][2], 2u);
+}
+
+TEST_F(LocalPlannerTest, A_new_node_gets_one_micro_batch_and_does_not_run_ahead_without_work) {
+  set_seconds({1, 1, 0});
+  begin(0, 0);
+  EXPECT_EQ(sizes_[0][2] + sizes_[1][2] + sizes_[2][2], 1u);
+  for (uint64_t step = 0; step < 3; ++step) begin(2, step);
+  EXPECT_EQ(sizes_.size(), 3u);
+}
+
+TEST_F(LocalPlannerTest, A_hopeless_node_gets_work_only_if_the_rounds_need_it) {
+  for (const bool rounds_need_it : {false, true}) {
+    planner_ = {3, {}, rounds_need_it ? Rounds::need_all_nodes : Rounds::need_nobody};
+    sizes_.clear();
+    set_seconds({1, 1, 30});
+    begin(0, 0);
+    EXPECT_EQ(sizes_[1][2], rounds_need_it ? 1u : 0u);
+  }
 }
 
 TEST_F(LocalPlannerTest, A_node_without_the_model_gets_no_shares) {

@@ -57,7 +57,8 @@ void Meeting::on_state_received(NodeId node) {
 
 void Meeting::request_transfer(NodeId donor, Outbox& out) {
   donor_ = donor;
-  out.send(donor, Kind::send_state, encode(SendState{{need_state_.begin(), need_state_.end()}}));
+  out.send(donor, Kind::send_state,
+           encode(SendState{++transfers_, {need_state_.begin(), need_state_.end()}}));
 }
 
 // The model that most nodes have wins, and a tie goes to the node with the lowest rank. Before the

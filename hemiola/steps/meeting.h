@@ -58,6 +58,7 @@ class Meeting {
   const std::vector<NodeId> names_;
   std::set<NodeId> need_state_;  // nodes that have no model, or one that differs
   std::optional<NodeId> donor_;  // the node that is sending its state to `need_state_`
+  uint32_t transfers_ = 0;
   bool has_warned_of_drift_ = false;
 
   // At the current position.

@@ -38,11 +38,11 @@ void StepStatus::write(Writer& out) const {
   out.put(has_model);
   open.write(out);
   MicroBatchesAdded{added}.write(out);
-  out.put(planning);
+  out.put(planning).put(micro_batch_seconds);
 }
 StepStatus StepStatus::read(Reader& in) {
   return {in.get<bool>(), OpenStep::read(in), MicroBatchesAdded::read(in).reports,
-          in.get<LocalPlanning>()};
+          in.get<LocalPlanning>(), in.get<double>()};
 }
 
 void Arrival::write(Writer& out) const {
@@ -58,8 +58,8 @@ Arrival Arrival::read(Reader& in) {
   return arrival;
 }
 
-void SendState::write(Writer& out) const { out.put_all<NodeId>(to); }
-SendState SendState::read(Reader& in) { return {in.get_all<NodeId>()}; }
+void SendState::write(Writer& out) const { out.put(transfer).put_all<NodeId>(to); }
+SendState SendState::read(Reader& in) { return {in.get<uint32_t>(), in.get_all<NodeId>()}; }
 
 void StepsFailed::write(Writer& out) const { out.put_text(why).put(model_is_lost); }
 StepsFailed StepsFailed::read(Reader& in) { return {in.get_text(), in.get<bool>()}; }
@@ -74,8 +74,13 @@ Assignment Assignment::read(Reader& in) {
 void LeaseReturned::write(Writer& out) const { out.put(count); }
 LeaseReturned LeaseReturned::read(Reader& in) { return {in.get<uint32_t>()}; }
 
-void Claim::write(Writer& out) const { out.put(step).put(index).put(accepted); }
-Claim Claim::read(Reader& in) { return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>()}; }
+void Claim::write(Writer& out) const {
+  out.put(step).put(index).put(accepted).put(round_trip).put(micro_batch_seconds);
+}
+Claim Claim::read(Reader& in) {
+  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>(), in.get<Duration>(),
+          in.get<double>()};
+}
 
 void StepOutcome::write(Writer& out) const {
   out.put(micro_batches).put(totals.examples).put(totals.weight).put_all<double>(totals.values);
@@ -88,9 +93,11 @@ StepOutcome StepOutcome::read(Reader& in) {
           in.get<bool>()};
 }
 
-void LocalStepBegun::write(Writer& out) const { out.put(step).put(micro_batches).put(wants_pause); }
+void LocalStepBegun::write(Writer& out) const {
+  out.put(step).put(micro_batches).put(wants_pause).put(micro_batch_seconds);
+}
 LocalStepBegun LocalStepBegun::read(Reader& in) {
-  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>()};
+  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>(), in.get<double>()};
 }
 
 void LocalStepPlan::write(Writer& out) const { out.put(planning).put(share); }

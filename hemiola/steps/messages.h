@@ -64,6 +64,7 @@ struct StepStatus {
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches in its sum of the open step
   LocalPlanning planning;
+  double micro_batch_seconds = 0;  // as far as they are known
 
   void write(Writer& out) const;
   static StepStatus read(Reader& in);
@@ -88,6 +89,7 @@ struct Arrival {
 
 // Kind::send_state, leader -> a node whose program waits after its Arrival.
 struct SendState {
+  uint32_t transfer = 0;  // counts them in this generation
   std::vector<NodeId> to;
 
   void write(Writer& out) const;
@@ -129,7 +131,10 @@ struct LeaseReturned {
 struct Claim {
   uint64_t step = 0;
   uint32_t index = 0;
-  bool accepted = false;
+  bool accepted = false;     // from the node: it ends a lease, and needs no answer
+  Duration round_trip = {};  // from the node: that of its previous claim, if any
+  double micro_batch_seconds =
+      0;  // from the leader: its estimate, which the node keeps for the next
 
   void write(Writer& out) const;
   static Claim read(Reader& in);
@@ -151,8 +156,9 @@ struct StepOutcome {
 // Kind::local_step_begun, node -> leader.
 struct LocalStepBegun {
   uint64_t step = 0;
-  uint32_t micro_batches = 0;  // of the whole step
-  bool wants_pause = false;    // asks the leader to set LocalPlanning::pause_at
+  uint32_t micro_batches = 0;      // of the whole step
+  bool wants_pause = false;        // asks the leader to set LocalPlanning::pause_at
+  double micro_batch_seconds = 0;  // in the previous step, with the optimizer; 0: not measured
 
   void write(Writer& out) const;
   static LocalStepBegun read(Reader& in);

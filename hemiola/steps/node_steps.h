@@ -40,6 +40,8 @@ struct NodeSteps {
   // Kept until the program loads it.
   std::optional<Snapshot> snapshot;
 
+  double micro_batch_seconds = 0;  // for the leader of the next generation
+
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
   std::shared_ptr<DeviceSum> device;    // has the sum of `added` instead, if it is set

@@ -7,6 +7,7 @@
 
 #include "hemiola/core/memory/shared_memory.h"
 #include "hemiola/core/parallel_for.h"
+#include "hemiola/core/step_sample.h"
 #include "hemiola/core/types.h"
 #include "hemiola/exact_steps.h"
 
@@ -22,6 +23,7 @@ enum class Sabotage : uint8_t {
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after a membership change, local steps are planned a second time
   keeps_revoked_lease,  // a node adds leased micro-batches that the leader has taken back
+  copies_state_to_each,  // the donor sends its state to each new node itself
   // With sums on a device:
   repeats_onto_old_sum,  // the sum is not cleared when a step is repeated
   sums_before_download,  // the all-reduce does not wait for the download
@@ -41,7 +43,7 @@ enum class Sabotage : uint8_t {
 struct Tuning {
   size_t chunk_values = size_t{32} << 10;        // most values in an all-reduce message
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
-  // How many messages of the all-reduce, or of a model transfer, may be in flight at once. A job
+  // How many messages of the all-reduce may be in flight at once. A job
   // with many nodes may exceed this, so that there is at least one for each node.
   uint32_t window = 32;
   // Leases are sized so that the leader makes an assignment at about this interval, however many
@@ -50,10 +52,16 @@ struct Tuning {
   Sabotage sabotage = Sabotage::none;
 };
 
+// Whose steps the rounds of an averaging scheme wait for.
+enum class Rounds : uint8_t { need_nobody, need_each_node_sometimes, need_all_nodes };
+
 struct Options {
   std::vector<SummedTensor> tensors;
   SumPrecision precision = SumPrecision::fixed64;
   Tuning tuning = {};
+  // Of the averaging scheme, for local steps.
+  StepWork local_work = {.kind = StepWork::Kind::local};
+  Rounds rounds = Rounds::need_nobody;
 };
 
 // What the driver provides for the all-reduce.

@@ -12,28 +12,33 @@ namespace {
 // A micro-batch is duplicated only if the idle node is expected to need less than 1 /
 // kRequiredSpeedup of the time that the original has left.
 constexpr double kRequiredSpeedup = 1.25;
-// The weight of a new measurement in a node's estimate.
-constexpr double kSmoothing = 0.3;
-// A stall counts as at most this many times the estimate, so that the estimate soon recovers.
-constexpr double kMaxMeasurementRatio = 3;
-// A node that is too slow to get any work in a step is not measured, so its estimate shrinks by
-// this factor in each such step until it gets work again.
-constexpr double kDecayWhileUnmeasured = 0.8;
+// A lease lasts this many round trips, unless the share is smaller.
+constexpr double kRoundTripsPerLease = 20;
 
 }  // namespace
 
 MicroBatchScheduler::MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments)
     : seconds_per_assignment_(nodes * time_between_assignments.seconds()), nodes_(nodes) {}
 
-void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted) {
+void MicroBatchScheduler::set_speed(NodeId node, SpeedEstimate speed) {
+  nodes_[node.value].speed = speed;
+  if (speed.seconds() > 0) default_seconds_ = speed.seconds();
+}
+
+void MicroBatchScheduler::on_round_trip(NodeId node, Duration time) {
+  double& shortest = nodes_[node.value].round_trip;
+  if (time > Duration{} && (shortest == 0 || time.seconds() < shortest)) shortest = time.seconds();
+}
+
+void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted, Instant now) {
   const auto count = static_cast<uint32_t>(accepted.size());
   if (nodes_.back().next_share.second != count) plan_next_step(count);
   step_ = step;
+  opened_at_ = now;
   accepted_ = std::move(accepted);
   unassigned_ = 0;
   for (Node& node : nodes_) {
-    node.is_idle = false;
-    if (!std::exchange(node.has_had_work, false)) node.seconds *= kDecayWhileUnmeasured;
+    node.is_idle = node.has_had_work = false;
     node.share.clear();
     for (uint32_t index = node.next_share.first; index < node.next_share.second; ++index) {
       if (!accepted_[index]) node.share.push_back(index);
@@ -43,15 +48,24 @@ void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted) {
   plan_next_step(count);
 }
 
+// The shares should end together, and a distant node begins later and is heard of later.
 void MicroBatchScheduler::plan_next_step(uint32_t count) {
   const auto speed_of = [&](const Node& node) {
     return default_seconds_ > 0 ? 1 / seconds_of(node) : 1;
   };
+  double speed = 0, work = count;
+  for (const Node& node : nodes_) {
+    speed += speed_of(node);
+    work += node.delay() * speed_of(node);
+  }
+  const auto size_of = [&](const Node& node) {
+    return std::max(work / speed - node.delay(), 0.0) * speed_of(node);
+  };
   double total = 0, so_far = 0;
-  for (const Node& node : nodes_) total += speed_of(node);
+  for (const Node& node : nodes_) total += size_of(node);
   uint32_t first = 0;
   for (Node& node : nodes_) {
-    so_far += speed_of(node);
+    so_far += size_of(node);
     const auto end = static_cast<uint32_t>(std::lround(count * (so_far / total)));
     node.next_share = {std::exchange(first, end), end};
   }
@@ -63,25 +77,22 @@ void MicroBatchScheduler::set_idle(NodeId id) {
   if (std::exchange(node.task, std::nullopt)) node.may_have_old_task = true;
 }
 
-void MicroBatchScheduler::update_estimate(Node& node, double seconds) {
-  seconds = std::max(seconds, 1e-9);
-  if (node.seconds == 0) node.seconds = seconds;
-  node.seconds +=
-      kSmoothing * (std::min(seconds, kMaxMeasurementRatio * node.seconds) - node.seconds);
-  default_seconds_ = node.seconds;
-}
-
 bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, Instant now) {
   Node& node = nodes_[claimant.value];
+  bool may_be_unassigned = true;
   // A node may also claim a micro-batch that is not its current task, because it was assigned
   // before the membership changed.
   if (node.task && node.task->step == step && node.task->index == index) {
     const Task task = *std::exchange(node.task, std::nullopt);
-    update_estimate(node, (now - task.since).seconds() / task.micro_batches());
+    const double took = (now - task.since).seconds();
+    node.speed.add(std::max(took - node.round_trip, took / 10) / task.micro_batches(), now);
+    default_seconds_ = node.speed.seconds();
     node.is_idle = step == step_;
     node.may_have_old_task = false;
     if (!task.leased.empty()) return true;
-  } else if (step == step_) {
+    may_be_unassigned = task.is_measurement;
+  }
+  if (step == step_ && may_be_unassigned) {
     for (Node& other : nodes_) unassigned_ -= static_cast<uint32_t>(std::erase(other.share, index));
   }
   if (step != step_ || index >= accepted_.size() || accepted_[index]) return false;
@@ -119,30 +130,34 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
   }
   if (unassigned_ == 0) revoke_leases(now, decisions);
+  measure_idle_nodes(now, decisions);
   return decisions;
 }
 
 Instant MicroBatchScheduler::expected_finish(const Node& node) const {
-  return node.task->since + seconds(node.task->micro_batches() * seconds_of(node));
+  return node.task->since +
+         seconds(node.round_trip + node.task->micro_batches() * seconds_of(node));
 }
 
-// A node that is overdue by some time is expected to need that much time again.
+// A node that is overdue by some time is expected to need that much time again. That also goes for
+// one that has not reached the step yet.
 Duration MicroBatchScheduler::time_left(const Node& node, Instant now) const {
-  if (!node.task) return {};
+  if (!node.task) return node.is_idle ? Duration{} : now - opened_at_;
   const Instant end = expected_finish(node);
   return std::max(end - now, now - end);
 }
 
 std::optional<Instant> MicroBatchScheduler::defer_to_faster_nodes(const Node& node,
                                                                   Instant now) const {
-  if (node.seconds == 0) return std::nullopt;
-  double micro_batches = 0, fastest = node.seconds;
+  if (node.speed.seconds() == 0) return std::nullopt;
+  const double own = node.speed.seconds() + node.delay();
+  double micro_batches = 0, fastest = own;
   for (const Node& other : nodes_) {
-    const bool takes_part = other.is_idle || (other.task && other.task->step == step_);
-    if (!takes_part || other.seconds == 0 || other.seconds >= node.seconds) continue;
-    const double spare = node.seconds - time_left(other, now).seconds();
-    micro_batches += std::max(0.0, std::floor(spare / other.seconds));
-    fastest = std::min(fastest, other.seconds);
+    const double its = other.speed.seconds();
+    if (its == 0 || its + other.delay() >= own) continue;
+    const double spare = own - other.delay() - time_left(other, now).seconds();
+    micro_batches += std::max(0.0, std::floor(spare / its));
+    fastest = std::min(fastest, its);
   }
   if (micro_batches < unassigned_) return std::nullopt;
   return now + seconds(fastest) + nanoseconds(1);
@@ -165,14 +180,36 @@ uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
 
 std::vector<uint32_t> MicroBatchScheduler::take_lease(Node& node) {
   if (node.may_have_old_task) return {};
+  const double longest = std::max(seconds_per_assignment_, kRoundTripsPerLease * node.round_trip);
   std::vector<uint32_t> leased;
   // The `+ 2` counts the micro-batch that this iteration adds and the task's final micro-batch,
   // which is not leased.
   while (node.share.size() > 1 &&
-         static_cast<double>(leased.size() + 2) * node.seconds <= seconds_per_assignment_) {
+         static_cast<double>(leased.size() + 2) * node.speed.seconds() <= longest) {
     leased.push_back(take_unassigned(node));
   }
   return leased;
+}
+
+// The duplicate is of the last open micro-batch, which is the likeliest to count.
+void MicroBatchScheduler::measure_idle_nodes(Instant now, Decisions& decisions) {
+  const auto is_unused = [](const Node& node) { return node.is_idle && !node.has_had_work; };
+  if (std::ranges::none_of(nodes_, is_unused)) return;
+  const auto last = std::find(accepted_.rbegin(), accepted_.rend(), false);
+  if (last == accepted_.rend()) return;
+  double speed = 0, fastest = INFINITY;
+  for (const Node& node : nodes_) {
+    speed += 1 / seconds_of(node);
+    fastest = std::min(fastest, seconds_of(node));
+  }
+  const double step = std::max(static_cast<double>(accepted_.size()) / speed, fastest);
+  const auto slow_nodes = static_cast<size_t>(
+      std::ranges::count_if(nodes_, [&](const Node& node) { return seconds_of(node) > step; }));
+  for (Node& node : nodes_) {
+    if (!is_unused(node) || !node.speed.is_due(step, slow_nodes, now)) continue;
+    assign_task(node, {}, static_cast<uint32_t>(accepted_.rend() - last - 1), now, decisions);
+    node.task->is_measurement = true;
+  }
 }
 
 MicroBatchScheduler::Node* MicroBatchScheduler::fastest_idle_node() {
@@ -189,7 +226,7 @@ MicroBatchScheduler::Node* MicroBatchScheduler::fastest_idle_node() {
 void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
   const Node* const fastest = fastest_idle_node();
   if (!fastest) return;
-  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest));
+  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest) + fastest->delay());
   auto helpers = std::ranges::count_if(nodes_, &Node::is_idle);
   std::vector<Node*> late;
   for (Node& node : nodes_) {
@@ -214,7 +251,7 @@ void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
 bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   Node* const fastest = fastest_idle_node();
   if (!fastest || default_seconds_ == 0) return false;
-  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest));
+  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest) + fastest->delay());
 
   struct Forecast {
     Duration left;

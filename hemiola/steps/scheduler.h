@@ -8,6 +8,8 @@
 // When nothing is left to assign, an idle node duplicates a micro-batch whose node is expected to
 // need over 25 % longer to finish it. Only the first claim is granted. Leased micro-batches cannot
 // be duplicated, so their lease is revoked first.
+//
+// A node that is too slow to get any work is measured on a duplicate (speed_estimate.h).
 #pragma once
 
 #include <algorithm>
@@ -18,6 +20,7 @@
 #include <vector>
 
 #include "hemiola/steps/messages.h"
+#include "hemiola/steps/speed_estimate.h"
 
 namespace hemiola::steps {
 
@@ -26,9 +29,14 @@ class MicroBatchScheduler {
   // See Tuning::time_between_assignments. With zero there are no leases.
   explicit MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments = {});
 
+  const SpeedEstimate& speed_of(NodeId node) const { return nodes_[node.value].speed; }
+  void set_speed(NodeId node, SpeedEstimate speed);
+  // A node waits that long for the answer to a claim, so a distant one gets longer leases.
+  void on_round_trip(NodeId node, Duration time);
+
   // Begins a step, or begins it again after a failure or an overflow. `accepted` says for each
   // micro-batch whether some node has already added it.
-  void open(uint64_t step, std::vector<bool> accepted);
+  void open(uint64_t step, std::vector<bool> accepted, Instant now);
   // The node's program has reached the open step, and is not computing anything.
   void set_idle(NodeId node);
   // Returns true if `step` is open and no other node has claimed or leased the micro-batch.
@@ -54,7 +62,8 @@ class MicroBatchScheduler {
     uint32_t index = 0;
     Instant since;  // when it was assigned; after a revocation, the estimated start of `index`
     std::vector<uint32_t> leased;
-    bool is_revoked = false;  // the lease was revoked, and the node has not answered yet
+    bool is_revoked = false;      // the lease was revoked, and the node has not answered yet
+    bool is_measurement = false;  // `index` may still be in the share of another node
 
     double micro_batches() const { return static_cast<double>(leased.size() + 1); }
   };
@@ -68,14 +77,18 @@ class MicroBatchScheduler {
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the indices [first, second)
-    double seconds = 0;                        // estimated per micro-batch; 0: not measured yet
+    SpeedEstimate speed;
+    double round_trip = 0;  // the shortest, in seconds; 0 if there was none
+
+    // What its distance adds to a step: the first assignment comes late, and so does the last
+    // report.
+    double delay() const { return 2 * round_trip; }
   };
 
   double seconds_of(const Node& node) const {
-    return node.seconds > 0 ? node.seconds : default_seconds_;
+    return node.speed.seconds() > 0 ? node.speed.seconds() : default_seconds_;
   }
   void plan_next_step(uint32_t count);
-  void update_estimate(Node& node, double seconds);
   // REQUIRES: the node has a task.
   Instant expected_finish(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;
@@ -84,6 +97,7 @@ class MicroBatchScheduler {
   std::optional<Instant> defer_to_faster_nodes(const Node& node, Instant now) const;
   uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
+  void measure_idle_nodes(Instant now, Decisions& decisions);
   Node* fastest_idle_node();
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
@@ -93,14 +107,15 @@ class MicroBatchScheduler {
     return NodeId{static_cast<uint32_t>(&node - nodes_.data())};
   }
 
-  // The most computing time that a task with a lease should take.
+  // The most computing time that a task with a lease should take, on a node that is near.
   const double seconds_per_assignment_;
   std::vector<Node> nodes_;
   uint64_t step_ = 0;
+  Instant opened_at_;
   // By micro-batch: it has been claimed, or belongs to a task with a lease.
   std::vector<bool> accepted_;
   uint32_t unassigned_ = 0;     // the number of micro-batches in all shares
-  double default_seconds_ = 0;  // the latest Node::seconds of any node, for unmeasured nodes
+  double default_seconds_ = 0;  // the latest estimate of any node, for unmeasured nodes
 };
 
 }  // namespace hemiola::steps

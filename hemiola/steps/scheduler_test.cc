@@ -13,7 +13,7 @@ Instant at_ms(int64_t ms) { return Instant{} + milliseconds(ms); }
 class TwoNodes : public testing::Test {
  protected:
   TwoNodes() {
-    scheduler_.open(0, std::vector<bool>(4));
+    scheduler_.open(0, std::vector<bool>(4), at_ms(0));
     scheduler_.set_idle(kFirst);
     scheduler_.set_idle(kSecond);
     first_ = scheduler_.assign(at_ms(0));
@@ -48,13 +48,13 @@ TEST_F(TwoNodes, A_micro_batch_is_duplicated_only_when_it_is_late_and_counts_onc
 }
 
 TEST_F(TwoNodes, A_claim_for_an_earlier_step_is_refused) {
-  scheduler_.open(1, std::vector<bool>(4));
+  scheduler_.open(1, std::vector<bool>(4), at_ms(40));
   EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(50)));
 }
 
 TEST(MicroBatchScheduler, The_last_micro_batch_is_kept_for_a_fast_node_unless_that_node_stalls) {
   MicroBatchScheduler scheduler(2);
-  scheduler.open(0, std::vector<bool>(4));
+  scheduler.open(0, std::vector<bool>(4), at_ms(0));
   scheduler.set_idle(kFirst);
   scheduler.set_idle(kSecond);
   scheduler.assign(at_ms(0));
@@ -67,12 +67,35 @@ TEST(MicroBatchScheduler, The_last_micro_batch_is_kept_for_a_fast_node_unless_th
   EXPECT_FALSE(scheduler.assign(at_ms(60)).assignments.empty());
 }
 
+TEST(MicroBatchScheduler, A_slow_node_that_arrives_first_leaves_the_work_to_the_others) {
+  MicroBatchScheduler scheduler(2);
+  scheduler.set_speed(kFirst, SpeedEstimate(0.01));
+  scheduler.set_speed(kSecond, SpeedEstimate(0.3));
+  scheduler.open(0, std::vector<bool>(4), at_ms(0));
+  scheduler.set_idle(kSecond);
+  EXPECT_TRUE(scheduler.assign(at_ms(0)).assignments.empty());
+  EXPECT_FALSE(scheduler.assign(at_ms(300)).assignments.empty()) << "unless they do not come";
+}
+
+TEST(SpeedEstimate, Neither_compiling_nor_one_stall_makes_a_node_slow_but_two_stalls_do) {
+  SpeedEstimate speed;
+  speed.add(60, at_ms(0));
+  EXPECT_TRUE(speed.is_due(1, 1, at_ms(0)));
+  speed.add(0.1, at_ms(0));
+  speed.add(11, at_ms(0));
+  EXPECT_LT(speed.settled(), 0.2);
+  speed.add(11, at_ms(0));
+  EXPECT_EQ(speed.settled(), 11);
+  EXPECT_FALSE(speed.is_due(1, 1, at_ms(999'000)));
+  EXPECT_TRUE(speed.is_due(1, 1, at_ms(1'001'000)));
+}
+
 // A step has ten micro-batches. Each node has computed one in 10 ms, and has received the rest of
 // its share as a lease. The first node has finished its lease.
 class TwoLeases : public testing::Test {
  protected:
   TwoLeases() {
-    scheduler_.open(0, std::vector<bool>(10));
+    scheduler_.open(0, std::vector<bool>(10), at_ms(0));
     scheduler_.set_idle(kFirst);
     scheduler_.set_idle(kSecond);
     scheduler_.assign(at_ms(0));

@@ -12,7 +12,8 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
       download_(steps),
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
       sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.host,
-           steps.accumulator) {
+           steps.accumulator),
+      transfer_(self, steps.options.tuning) {
   steps.is_receiving_state = false;
   if (self == kLeader) coordinator_.emplace(steps.options, members, std::move(cluster));
 }
@@ -46,7 +47,7 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
   if (call_ && failure_) {
     out.complete(*std::exchange(call_, nullptr), failure_->why,
                  failure_->model_is_lost ? ErrorCode::state_lost : ErrorCode::invalid_input);
-  } else if (call_ && knows_open_step_ && serve(*call_, out)) {
+  } else if (call_ && knows_open_step_ && serve(*call_, now, out)) {
     out.complete(*std::exchange(call_, nullptr));
   }
   streams_.send_all(self_, first_send, out);
@@ -54,7 +55,8 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
 }
 
 void StepStateMachine::send_status(Outbox& out) {
-  StepStatus status{steps_.has_model, steps_.open, steps_.added, steps_.planning};
+  StepStatus status{steps_.has_model, steps_.open, steps_.added, steps_.planning,
+                    steps_.micro_batch_seconds};
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
 }
@@ -75,6 +77,7 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       return on_lease_revoked(out);
     case Kind::claim_answer:
       claim_answer_ = decode<Claim>(message.body);
+      steps_.micro_batch_seconds = claim_answer_->micro_batch_seconds;
       // The new assignment may be the same micro-batch that the program began in an earlier
       // generation and has just claimed. It must not be computed again.
       if (assignment_ && assignment_->index == claim_answer_->index) assignment_.reset();
@@ -94,13 +97,16 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::send_state:
       state_request_ = decode<SendState>(message.body);
       return require_well_formed(!state_request_->to.empty());
+    case Kind::state_offer:
+    case Kind::state_sample_wanted:
+    case Kind::state_sample:
+    case Kind::state_wanted:
     case Kind::state_chunk:
-      received_ = receiver_.on_chunk(message.from, message.body, out);
-      steps_.is_receiving_state = !received_;
+    case Kind::state_complete:
+    case Kind::state_released:
+      if (auto snapshot = transfer_.on_message(message, now, out)) received_ = std::move(snapshot);
+      steps_.is_receiving_state = transfer_.is_receiving();
       return;
-    case Kind::state_chunk_received:
-      require_well_formed(sender_.has_value());
-      return sender_->on_chunk_received(message.from, out);
     default:
       require_well_formed(coordinator_.has_value());
       return coordinator_->on_message(message, now, out);
@@ -146,12 +152,14 @@ void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
 }
 
 void StepStateMachine::on_assignment(Assignment assignment) {
+  is_leased_ = !assignment.leased.empty();
   lease_ = Lease(std::move(assignment));
   assignment_ = lease_.current();
 }
 
 void StepStateMachine::on_lease_revoked(Outbox& out) {
   if (!lease_.is_active()) return;
+  is_leased_ = false;
   send_reports(out);
   const bool keeps = steps_.options.tuning.sabotage == Sabotage::keeps_revoked_lease;
   const uint32_t count = keeps ? Lease(lease_).give_up() : lease_.give_up();
@@ -179,7 +187,7 @@ void StepStateMachine::keep_received_state(Outbox& out) {
   out.send(kLeader, Kind::state_received, {});
 }
 
-bool StepStateMachine::serve(StepCall& call, Outbox& out) {
+bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
   switch (call.op) {
     case Op::fetch_state:
       if (!steps_.has_model) return false;
@@ -196,7 +204,7 @@ bool StepStateMachine::serve(StepCall& call, Outbox& out) {
       return next.assignment.has_value();
     }
     case Op::claim:
-      return serve_claim(static_cast<ClaimMicroBatch&>(call), out);
+      return serve_claim(static_cast<ClaimMicroBatch&>(call), now, out);
     case Op::take_share:
       return serve_share(static_cast<TakeShare&>(call), out);
     case Op::report:
@@ -227,31 +235,36 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
 }
 
 bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
-  if (!sender_) {
-    sender_.emplace(state_request_->to, call.parts, call.note, steps_.options.tuning, out);
-    state_request_.reset();
-  }
-  if (!sender_->is_done()) return false;
-  sender_.reset();
-  return true;
+  if (!has_given_)
+    transfer_.give(*std::exchange(state_request_, std::nullopt), call.parts, call.note, out);
+  has_given_ = transfer_.is_giving();
+  return !has_given_;
 }
 
-bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Outbox& out) {
-  if (!has_claimed_ && lease_.finish_current()) {
+bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out) {
+  if (!claimed_at_ && lease_.finish_current()) {
     call.claim.accepted = true;
     assignment_ = lease_.current();
     return true;
   }
-  if (!std::exchange(has_claimed_, true)) out.send(kLeader, Kind::claim, encode(call.claim));
+  if (!claimed_at_) {
+    call.claim.round_trip = round_trip_;
+    call.claim.accepted = std::exchange(is_leased_, false);
+    out.send(kLeader, Kind::claim, encode(call.claim));
+    if (call.claim.accepted) return true;
+    claimed_at_ = now;
+  }
   if (!claim_answer_) return false;
   call.claim = *std::exchange(claim_answer_, std::nullopt);
-  has_claimed_ = false;
+  round_trip_ = now - *std::exchange(claimed_at_, std::nullopt);
   return true;
 }
 
 bool StepStateMachine::serve_share(TakeShare& call, Outbox& out) {
   const uint64_t step = call.begun.step;
   if (!std::exchange(has_requested_share_, true)) {
+    if (call.begun.micro_batch_seconds > 0)
+      steps_.micro_batch_seconds = call.begun.micro_batch_seconds;
     out.send(kLeader, Kind::local_step_begun, encode(call.begun));
   }
   if (steps_.planning.planned_steps <= step) return false;

@@ -57,10 +57,10 @@ class StepStateMachine : public StateMachine {
   void keep_received_state(Outbox& out);
 
   // Each of these takes the call as far as is possible now, and returns whether it is complete.
-  bool serve(StepCall& call, Outbox& out);
+  bool serve(StepCall& call, Instant now, Outbox& out);
   bool serve_arrival(Arrive& call, Outbox& out);
   bool serve_state(GiveState& call, Outbox& out);
-  bool serve_claim(ClaimMicroBatch& call, Outbox& out);
+  bool serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out);
   bool serve_share(TakeShare& call, Outbox& out);
 
   NodeSteps& steps_;
@@ -71,14 +71,15 @@ class StepStateMachine : public StateMachine {
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;
   StepOutcome outcome_of_sum_;
-  StateReceiver receiver_;
+  StateTransfer transfer_;
   std::optional<Snapshot> received_;
-  std::optional<StateSender> sender_;
 
-  StepCall* call_ = nullptr;          // the call in which the program waits, if any
-  bool has_arrived_ = false;          // the arrival was sent, and the program has not proceeded yet
-  bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
-  bool has_requested_share_ = false;  // the share of a local step was requested and has not come
+  StepCall* call_ = nullptr;  // the call in which the program waits, if any
+  bool has_arrived_ = false;  // the arrival was sent, and the program has not proceeded yet
+  std::optional<Instant> claimed_at_;  // a claim was sent, and the program has no answer yet
+  Duration round_trip_;                // of the last claim
+  bool has_given_ = false;             // the transfer for the program's GiveState has begun
+  bool has_requested_share_ = false;   // the share of a local step was requested and has not come
   // The micro-batches that were added under a lease. They are reported to the leader together.
   MicroBatchesAdded unreported_;
 
@@ -88,6 +89,7 @@ class StepStateMachine : public StateMachine {
   std::optional<SendState> state_request_;
   std::optional<Assignment> assignment_;  // the micro-batch to compute next
   Lease lease_;
+  bool is_leased_ = false;  // no other node can get its last micro-batch either
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;
 };

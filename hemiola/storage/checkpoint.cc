@@ -249,7 +249,7 @@ std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& po
   manifest = base_manifest_;
   manifest.sequence = sequence;
   manifest.clock = static_cast<uint32_t>(point.tables.slowest.load(std::memory_order_relaxed));
-  manifest.nodes = place.nodes;
+  manifest.nodes = point.is_of_leader_alone ? 1 : place.nodes;
   manifest.workers = place.workers_per_node;
   manifest.examples = point.examples;
   manifest.progress_log = point.log();

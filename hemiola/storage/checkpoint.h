@@ -61,6 +61,7 @@ class Checkpoints {
     double elapsed = 0;   // seconds since the run began, including those before it was resumed
     bool last = false;    // whether this is the run's final checkpoint
     bool forced = false;  // it is written even if none is due
+    bool is_of_leader_alone = false;  // no other node takes part, and none has a part
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;  // null unless the job averages replicas
     uint64_t examples = 0;           // the number of examples in a pass over the data

@@ -211,7 +211,7 @@ TEST(Record, Workers_wait_for_the_slow_node_and_for_no_other) {
     Job job{scheme};
     job.simulation.speeds = {1, 1, 1, 0.25};
     job.simulation.spread = 0;
-    if (scheme == "exact") {
+    if (scheme == "exact" || scheme == "local(1)") {
       // With more micro-batches or a slower node, the others would take over its work.
       job.micro_batches = 4;
       job.simulation.speeds[3] = 0.55;

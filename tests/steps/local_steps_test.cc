@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstring>
 #include <filesystem>
 #include <list>
 #include <set>
@@ -149,6 +150,53 @@ TEST(LocalSteps, A_job_resumes_under_another_scheme_and_on_fewer_nodes) {
           << first << " then " << second;
     }
   }
+}
+
+TEST(LocalSteps, A_periodic_checkpoint_needs_no_mean_and_can_be_resumed) {
+  const TempFolder folder;
+  Config config = config_of({.scheme = "gossip"}, 2);
+  config.simulation.bytes_per_second = 40'000;  // a mean takes a second
+  config.writes_files = config.simulation.checkpoints = true;
+  std::vector<std::string> checkpoints;
+  config.listener = [&](const RunEvent& event) {
+    if (const auto* saved = std::get_if<CheckpointSaved>(&event))
+      checkpoints.push_back(saved->folder);
+  };
+  uint64_t first_step = 0;
+  const auto seconds_with = [&](const std::string& every) {
+    config.folder = folder.path(every);
+    config.settings = {"checkpoint.every=" + every, "checkpoint.keep=100"};
+    first_step = UINT64_MAX;
+    return simulate(config,
+                    [&](hemiola::Run& run) {
+                      std::vector<float> weights(10'000);
+                      ExactSteps exact = run.exact_steps(
+                          {.save = [&] { return std::vector{std::as_bytes(std::span(weights))}; },
+                           .load =
+                               [&](auto saved) {
+                                 std::memcpy(weights.data(), saved.data(), saved.size());
+                               },
+                           .averaged = {weights}});
+                      for (const uint64_t step : exact.steps(500)) {
+                        first_step = std::min(first_step, step);
+                        for (const uint32_t index : exact.micro_batches(4)) {
+                          weights[index] += 1;
+                          exact.contribute({.examples = kExamplesPerMicroBatch});
+                        }
+                      }
+                      run.finish();
+                    })
+        .seconds;
+  };
+  const double without = seconds_with("1000 s");
+  checkpoints.clear();
+  EXPECT_LT(seconds_with("2 s"), without + 0.1);
+  ASSERT_GE(checkpoints.size(), 4u);
+  config.resume = checkpoints[1];
+  config.nodes = 3;
+  seconds_with("999 s");
+  EXPECT_GT(first_step, 0u);
+  EXPECT_LT(first_step, 500u);
 }
 
 // Local steps pause at the beginning and at the end of each loop, but no checkpoint is due then.

@@ -94,6 +94,11 @@ struct AverageOptions {
 // The caller declares the scheme, the codec and the seed itself.
 void declare(Settings& s, AverageOptions& o);
 
+// The size of a message with that many values.
+inline double encoded_bytes(const AverageOptions& options, size_t values) {
+  return static_cast<double>(make_codec(options.codec)->bytes_for(values));
+}
+
 // Applies diloco's defaults for the codec and the outer optimiser to the settings not given.
 void use_diloco_defaults(AverageOptions& o, const std::function<bool(std::string_view)>& is_given);
 

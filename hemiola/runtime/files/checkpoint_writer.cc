@@ -1,5 +1,7 @@
 #include "hemiola/runtime/files/checkpoint_writer.h"
 
+#include <cmath>
+#include <functional>
 #include <utility>
 
 #include "hemiola/runtime/files/full_disk.h"
@@ -94,6 +96,17 @@ void CheckpointWriter::write_if_due(WorkerGeneration& generation) {
     write_checkpoint(generation, now);
   if (now.forced) wait_for_checkpoint(generation);
   is_requested_ = false;
+}
+
+void CheckpointWriter::write_own_replica_if_due(WorkerGeneration& generation) {
+  Checkpoints* checkpoints = generation.node.checkpoints;
+  if (!checkpoints || !checkpoints->is_overdue(generation.job_seconds(), INFINITY)) return;
+  Checkpoints::Point own = point(generation);
+  own.elapsed = generation.job_seconds();
+  own.prepare_model = nullptr;
+  own.is_of_leader_alone = true;
+  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
+  checkpoints->take_if_due(own, generation.port, std::identity());
 }
 
 // Tables are also in the saved model, but a program's own model may be in no other file.

@@ -32,6 +32,9 @@ class CheckpointWriter {
   // checkpoint during the pass has that copy.
   void keep_start_of_pass(WorkerGeneration& generation);
   void write_if_due(WorkerGeneration& generation);
+  // On the leader of local steps, without the other workers. A mean could take minutes, whereas a
+  // resume from this replica loses only their steps since the last exchange.
+  void write_own_replica_if_due(WorkerGeneration& generation);
   // A failure that must fail the job is kept in error(), so the program can still save its model.
   void write_after_loop(WorkerGeneration& generation);
   const std::optional<Error>& error() const { return error_; }

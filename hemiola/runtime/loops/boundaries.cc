@@ -108,9 +108,12 @@ void Boundaries::request_checkpoint() {
 
 bool Boundaries::wants_pause(WorkerGeneration& generation, double since) {
   if (!generation.is_leader()) return false;
+  // A periodic checkpoint of local steps needs no pause.
+  const bool skips_checkpoint = program_.is_local() && position_.here().loop;
   const bool wants =
       checkpoints_.is_requested() ||
-      generation.wants_pause(generation.job_seconds() - std::max(since, last_pause_));
+      generation.wants_pause(
+          skips_checkpoint ? 0 : generation.job_seconds() - std::max(since, last_pause_));
   if (wants && !position_.here().loop) warn_of_obstacle();
   return wants && position_.here().loop;
 }
@@ -127,7 +130,20 @@ void Boundaries::pause() {
 
 void Boundaries::pause_between_epochs() {
   if (operations_.wants_pause() || (writes_checkpoints_ && checkpoints_.is_due_by_epochs()))
-    pause();
+    meter_.measure_pause([this] { pause(); }, program_.is_local());
+}
+
+void Boundaries::pause_between_steps(const std::function<bool()>& reaches_boundary) {
+  const auto both = [&] {
+    operations_.run({.name = "a pause between two steps", .before_end = save_alone});
+    if (reaches_boundary() && operations_.wants_pause()) pause();
+  };
+  meter_.measure_pause(both, program_.is_local());
+}
+
+void Boundaries::checkpoint_local_steps(WorkerGeneration& generation) {
+  if (generation.is_leader() && position_.here().loop)
+    checkpoints_.write_own_replica_if_due(generation);
 }
 
 void Boundaries::pause_in_pass(WorkerGeneration& generation, bool may_admit) {

@@ -52,6 +52,9 @@ class Boundaries {
   bool wants_pause(WorkerGeneration& generation, double since = 0);
   void pause();
   void pause_between_epochs();  // if anything waits for it
+  // First brings all workers together, and averages their replicas.
+  void pause_between_steps(const std::function<bool()>& reaches_boundary);
+  void checkpoint_local_steps(WorkerGeneration& generation);  // after mark(), if one is due
   void pause_in_pass(WorkerGeneration& generation, bool may_admit = true);
   // After a collective operation: stops on request if there is no boundary to wait for.
   void stop_outside_loop();

@@ -6,7 +6,9 @@
 
 namespace hemiola::runtime {
 
-void LocalSteps::begin(const steps::TakeShare& call) {
+void LocalSteps::begin(const steps::TakeShare& call, Instant now) {
+  began_ = now;
+  share_size_ = call.share.end - call.share.first;
   left_ = call.share;
   next_share_ = call.next_share;
   outcome_ = {.pause = call.pause_follows};

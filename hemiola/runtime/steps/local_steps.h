@@ -19,7 +19,7 @@ class LocalSteps {
  public:
   explicit LocalSteps(EpochRecords& records) : records_(records) {}
 
-  void begin(const steps::TakeShare& call);
+  void begin(const steps::TakeShare& call, Instant now);
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
   void add(const Contribution& contribution);
   // After an empty share, the outcome has the values of the `last` one.
@@ -27,6 +27,10 @@ class LocalSteps {
   uint32_t micro_batches_of_step() const { return left_.total; }  // in all shares
   // Of the latest step; nothing if its share was empty.
   std::optional<uint64_t> take_trained_examples() { return std::exchange(trained_, std::nullopt); }
+  // Call this when the optimizer has applied a share that was not empty.
+  void measure(Instant now) { measured_ = (now - began_).seconds() / share_size_; }
+  // See LocalStepBegun::micro_batch_seconds.
+  double take_measurement() { return std::exchange(measured_, 0); }
 
   std::span<const double> tally() const { return tally_; }
   void apply_tally(std::span<const double> sums);
@@ -36,6 +40,9 @@ class LocalSteps {
 
   EpochRecords& records_;
   steps::Share left_, next_share_;
+  uint32_t share_size_ = 0;
+  Instant began_;
+  double measured_ = 0;
   steps::StepOutcome outcome_;  // weighted sums, until end() makes them means
   std::optional<uint64_t> trained_;
   std::array<double, kEntries> tally_{};

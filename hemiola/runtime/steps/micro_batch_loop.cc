@@ -24,9 +24,10 @@ void MicroBatchLoop::take_share() {
     generation.finish_if_concluded();
     steps::TakeShare take;
     take.begun = {model_.steps_done(), model_.micro_batches(),
-                  !generation.averaging.is_running || boundaries_.wants_pause(generation)};
+                  !generation.averaging.is_running || boundaries_.wants_pause(generation),
+                  local_.take_measurement()};
     call_steps(generation, take);
-    local_.begin(take);
+    local_.begin(take, busy_time(generation));
   };
   slot_.until_done(attempt, boundaries_.save_alone);
 }

@@ -22,6 +22,10 @@ void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
   generation.idle = generation.idle + (generation.port.now() - start);
 }
 
+Instant busy_time(WorkerGeneration& generation) {
+  return Instant{generation.port.peek_time().ns - generation.idle.ns};
+}
+
 void ProgramModel::fetch(WorkerGeneration& generation) {
   node_ = generation.node.steps;
   steps::FetchState fetch;

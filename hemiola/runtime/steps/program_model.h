@@ -16,6 +16,8 @@ namespace hemiola::runtime {
 
 // An error in the call fails the worker.
 void call_steps(WorkerGeneration& generation, steps::StepCall& call);
+// A clock that stands still while the worker waits for others.
+Instant busy_time(WorkerGeneration& generation);
 
 class ProgramModel {
  public:

@@ -85,8 +85,13 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
   const auto attempt = [&](WorkerGeneration& generation) {
     display_.after_step(generation, loop_, model_.last_step(),
                         model_.is_local() ? local_.micro_batches_of_step() : 0);
-    if (const auto examples = local_.take_trained_examples(); examples && !has_averaged)
+    const auto examples = local_.take_trained_examples();
+    if (examples && !has_averaged) {
+      local_.measure(busy_time(generation));
       replicas_.step(generation, *examples);
+    }
+    if (model_.is_local() && loop_.step < loop_.count)
+      boundaries_.checkpoint_local_steps(generation);
   };
   if (has_stepped) slot_.try_once(attempt, boundaries_.save_alone);
   // The program expects the averaged model after a loop of local steps.
@@ -108,11 +113,11 @@ std::optional<uint64_t> StepLoop::begin_step(bool pause_is_due) {
 }
 
 void StepLoop::pause() {
-  operations_.run({.name = "a pause between two steps", .before_end = boundaries_.save_alone});
-  if (!position_.here().loop) return boundaries_.stop_outside_loop();
-  mark();  // with the tally
-  if (operations_.wants_pause() && (loop_.step < loop_.count || position_.epoch()))
-    boundaries_.pause();
+  boundaries_.pause_between_steps([this] {
+    if (!position_.here().loop) return boundaries_.stop_outside_loop(), false;
+    mark();  // with the tally
+    return loop_.step < loop_.count || position_.epoch();
+  });
 }
 
 void StepLoop::end(bool by_break) {

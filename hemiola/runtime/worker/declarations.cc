@@ -156,6 +156,23 @@ void require_parameter_server(const DeclaredTable& table, const SyncOptions& syn
   }
 }
 
+// Schemes without a mean of all nodes adapt to a slow link, so they have no least traffic.
+void describe_scheme(const AverageOptions& scheme, size_t values, steps::Options& steps) {
+  using enum AverageRule::Kind;
+  const AverageRule& rule = scheme.rule;
+  StepWork& work = steps.local_work;
+  work.steps_per_round = std::max(rule.every, 1u);
+  work.overlaps = rule.kind == diloco || rule.kind == gossip;
+  if (rule.keeps_replicas_equal())
+    work.bytes = 2 * encoded_bytes(scheme, values) / work.steps_per_round;
+  const bool skips_nodes =
+      rule.kind == backup || (rule.kind == groups && rule.quorum < rule.members);
+  using enum steps::Rounds;
+  steps.rounds = work.overlaps ? need_nobody
+                 : skips_nodes ? need_each_node_sometimes
+                               : need_all_nodes;
+}
+
 }  // namespace
 
 void Declarations::require_open(const std::string& what) const {
@@ -328,6 +345,8 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   }
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};
+  if (config_.sync.averages())
+    describe_scheme(config_.sync.average, model.averaged.values.size(), *exact_steps_);
   digest_of_exact_model_ = digest_of(model);
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",
