@@ -127,6 +127,7 @@ nav:
       - Contributing: contributing.md
       - The cluster: protocols/cluster.md
       - The fleet: protocols/fleet.md
+      - Standbys: protocols/standbys.md
       - The wire: protocols/wire.md
       - Exact and local steps: protocols/exact-steps.md
       - Tables: protocols/tables.md

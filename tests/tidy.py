@@ -123,6 +123,10 @@ EXCEPTIONS = {
     "hemiola/cluster/failures/link_monitor.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/cluster/membership/membership_planner.cc":
         "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/standbys/explanation.cc": "tested in a job: tests/steps/standbys_test.cc",
+    "hemiola/cluster/standbys/link_probe.cc": "tested in a job: tests/steps/standbys_test.cc",
+    "hemiola/cluster/standbys/pace_meter.cc": "tested in a job: tests/steps/standbys_test.cc",
+    "hemiola/cluster/standbys/standbys.cc": "tested in a job: tests/steps/standbys_test.cc",
     "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",
@@ -144,6 +148,7 @@ EXCEPTIONS = {
     "hemiola/net/channel.cc": "needs a connection: connector_test.cc",
     "hemiola/control/membership_frames.cc": "a part of the store: membership_store_test.cc",
     "hemiola/control/this_process.cc": "needs real processes: tests/cli/verdict_test.py",
+    "hemiola/net/openssl_memory.cc": "needs `ulimit -v`: tests/cli/bad_input_test.py",
     "hemiola/record/node_recorder.cc": "tested in a job: tests/runs/record_survival_test.cc",
     "hemiola/record/node_totals.cc": "a part of the diagnosis: diagnosis_test.cc",
     "hemiola/record/state_machine.cc": "tested in a job: tests/runs/record_survival_test.cc",

@@ -171,7 +171,7 @@ class Nodes:
                     if not key.startswith("sync.")]  # those depend on the scheme of join()
         os.execve(PROGRAM, [PROGRAM, "run", "--started-by=the benchmark", f"-n{self._count}",
                             f"--listen={self._address}", "--out=run", "--events=engine.jsonl",
-                            *settings, sys.executable, "-Sc", _STAND_IN],
+                            "cluster.admit=all", *settings, sys.executable, "-Sc", _STAND_IN],
                   os.environ | {"HEMIOLA_TOKEN": self._token})
 
     def _train_under_agent(self, rank: int | None = None) -> None:

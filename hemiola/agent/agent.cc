@@ -415,6 +415,7 @@ class Agent {
     place.listen = "unix:" + gateway_.listener_of(place.self.value);
     place.agent = listener_.address();
     place.store_socket = store_socket_;
+    place.is_launchers = options_.is_launchers;
     Flags& flags = startup.flags;
     if (flags.resume && !workspace_->is_shared()) {
       resumed_from_ = std::exchange(flags.resume.path, copy_of_resumed());
@@ -461,6 +462,9 @@ class Agent {
       if (!child.state.running) continue;
       child.process->update();
       child.state = child.process->state();
+      const std::string& standby = child.state.report.standby;
+      if (!standby.empty() && std::exchange(last_standby_, standby) != standby)
+        print_to_own_log(safe_for_terminal(standby));
       if (child.state.running) continue;
       has_ended = true;
       workspace_->on_process_end(leads_ && child.state.is_graceful());
@@ -536,7 +540,7 @@ class Agent {
   Instant detached_at_ = now_;
   Welcome welcome_{.patience = options_.patience};
   std::optional<Orders> orders_;  // until they are obeyed
-  std::string last_status_, last_error_, refused_mark_;
+  std::string last_status_, last_error_, last_standby_, refused_mark_;
   std::set<std::string> left_seats_;  // of launchers that another machine has replaced
   uint64_t attempt_ = 0;
   Instant next_warning_;

@@ -21,6 +21,7 @@ struct AgentOptions {
   std::vector<std::string> command;
   bool is_built_in = false;
   uint32_t slots = 1;
+  bool is_launchers = false;  // see HostSetup
   // Of the gateway, as peers reach it. Without a host, it is the one that reaches the launcher.
   net::Address address;
   bool is_announced = false;

@@ -71,6 +71,7 @@ int run_bridge(fleet::AgentOptions agent) {
   agent.token = setup.token;
   agent.name = setup.name;
   agent.slots = setup.slots;
+  agent.is_launchers = setup.is_launchers;
   agent.address = net::Address::parse(setup.listen);
   net::Listener gateway = net::Listener::open(setup.listen);
   net::Listener bridges = net::Listener::open("unix:" + socket);

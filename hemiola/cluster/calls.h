@@ -60,6 +60,7 @@ struct NextBlock : ClusterCall {
   // pass then stays open and the workers may continue it, for example after a checkpoint. With
   // `fixed` it pauses only to admit a node, because a pause changes the results.
   bool requests_pause = false;
+  bool trains = true;    // the pass is no evaluation
   bool may_stop = true;  // if false, a job that is shutting down still completes the pass
   // `done` also goes to the node with this node's backups, and is then as durable as the rows.
   bool reports_to_backup = false;

@@ -60,7 +60,7 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
     case Kind::want_block: {
       const auto want = WantBlock::decode(message.body);
       if (!want || !owns(from, want->worker)) return false;
-      if (const auto other = work_.on_want_block(*want, out)) {
+      if (const auto other = work_.on_want_block(*want, now, out)) {
         on_other_data(other->node, other->error, now, out);
       }
       return true;
@@ -72,6 +72,11 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
       const std::string error = work_.on_reduce_part(std::move(*part), now, out);
       if (!error.empty()) on_failed({Failed::What::worker, worker.value, error}, from, now, out);
       return true;
+    }
+    case Kind::link_measured: {
+      const auto measured = LinkMeasured::decode(message.body);
+      if (measured) standbys_.on_link_measured(from, *measured, now);
+      return measured.has_value();
     }
     default:
       return false;
@@ -93,6 +98,7 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant c
   work_.set_clock(elapsed, is_first ? std::nullopt : std::optional(now));
   work_.on_membership_changed(changed_at);
   planner_.on_membership_changed(out);
+  standbys_.on_membership_changed(now);
   if (membership.nodes() < options_.min_nodes && !is_shutting_down()) {
     out.log(Level::warning, "too few nodes are left (cluster.min_nodes): saving the progress");
     shut_down_gracefully("too few nodes are left", out);
@@ -170,7 +176,7 @@ void Coordinator::send_start(Instant now, Outbox& out) {
 void Coordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now,
                           Outbox& out) {
   if (phase_ != Phase::running) return;
-  if (const auto other = work_.on_plan(pass, std::move(plan), out)) {
+  if (const auto other = work_.on_plan(pass, std::move(plan), now, out)) {
     on_other_data(other->node, other->error, now, out);
   }
 }

@@ -35,7 +35,10 @@ class Coordinator {
  public:
   // `options` must outlive this.
   explicit Coordinator(const ClusterOptions& options)
-      : options_(options), planner_(options, membership_), work_(options, membership_) {}
+      : options_(options),
+        standbys_(options, membership_),
+        planner_(options, membership_, standbys_),
+        work_(options, membership_) {}
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
 
@@ -77,8 +80,15 @@ class Coordinator {
   }
   void pause() { work_.pause(); }
   bool has_node_to_admit() const { return planner_.has_node_to_admit(); }
+  bool has_waiting_node() const { return planner_.has_node_to_admit(true); }
   bool is_admitting() const { return planner_.is_admitting(); }
   void admit(Instant now, Outbox& out);
+
+  void note_training(uint32_t pass) { work_.note_training(pass); }  // before on_plan()
+  void on_step(const StepSample& step, Instant now) { standbys_.on_step(step, now); }
+  // Call it after on_tick(). Returns the machines' standings, unless there was nothing to judge.
+  std::vector<standbys::Standing> judge_machines(uint32_t nodes_for_tables, bool will_rebalance,
+                                                 Instant now, Outbox& out);
 
   // While this is set, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
@@ -141,6 +151,7 @@ class Coordinator {
 
   const ClusterOptions& options_;
   Membership membership_;
+  standbys::Standbys standbys_;
   MembershipPlanner planner_;
   WorkCoordinator work_;
 

@@ -48,6 +48,7 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   if (started) {
     out.log(Level::info,
             arrival + (join.is_loading_data ? " and is loading its data" : " and asks to join"));
+    if (!join.is_loading_data) standbys_.on_join(from, join, out);
     return propose_membership(now, out);
   }
   if (early_failure_) return end_after_early_failure(now, out);
@@ -169,6 +170,25 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   out.log(Level::warning, fmt::format("{} {}: continuing with {}", names,
                                       is_singular ? "is leaving" : "are leaving", staying));
   propose_membership(now, out);
+}
+
+std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_tables,
+                                                            bool will_rebalance, Instant now,
+                                                            Outbox& out) {
+  for (auto& [sample, time] : work_.take_samples()) {
+    sample.is_warm_up = will_rebalance;
+    standbys_.on_step(sample, time);
+  }
+  const bool may_change = options_.survives_failures && phase_ == Phase::running &&
+                          !is_shutting_down() && !defers_departures_ && !planner_.is_blocked() &&
+                          membership_.leaving.empty();
+  if (!may_change) return {};
+  auto [dismissed, standings] =
+      standbys_.update(planner_.joining(), planner_.asking_to_leave(), nodes_for_tables, now, out);
+  if (dismissed.empty()) return standings;
+  planner_.approve({.leaving = std::move(dismissed)});
+  propose_membership(now, out);
+  return standings;
 }
 
 void Coordinator::end_after_early_failure(Instant now, Outbox& out) {

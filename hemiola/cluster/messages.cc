@@ -66,9 +66,10 @@ struct WireFormat {
 
 }  // namespace
 
-using JoinFormat = WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes,
-                              &Join::workers, &Join::address, &Join::job_summary,
-                              &Join::is_loading_data, &Join::data, &Join::domain>;
+using JoinFormat =
+    WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
+               &Join::address, &Join::job_summary, &Join::is_loading_data, &Join::data,
+               &Join::domain, &Join::is_launchers>;
 Bytes Join::encode() const { return JoinFormat::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);
@@ -116,6 +117,17 @@ using AskLeaveFormat =
     WireFormat<AskLeave, &AskLeave::whole_job, &AskLeave::may_wait, &AskLeave::hangs>;
 Bytes AskLeave::encode() const { return AskLeaveFormat::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveFormat::read(body); }
+
+using StandbyFormat = WireFormat<Standby, &Standby::reason>;
+Bytes Standby::encode() const { return StandbyFormat::write(*this); }
+std::optional<Standby> Standby::decode(const Bytes& body) { return StandbyFormat::read(body); }
+
+using LinkMeasuredFormat = WireFormat<LinkMeasured, &LinkMeasured::peer, &LinkMeasured::round_trip,
+                                      &LinkMeasured::bytes_per_second>;
+Bytes LinkMeasured::encode() const { return LinkMeasuredFormat::write(*this); }
+std::optional<LinkMeasured> LinkMeasured::decode(const Bytes& body) {
+  return LinkMeasuredFormat::read(body);
+}
 
 using WantBlockFormat =
     WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,

@@ -46,7 +46,9 @@ struct Join {
   bool is_loading_data = false;
   DataFingerprint data;
   FailureDomain domain = {};
+  bool is_launchers = false;
 
+  Member as_member() const { return {rank, address, workers, {}, instance, domain, is_launchers}; }
   Bytes encode() const;
   // The version and the instance come first in every version of the protocol. If the sender has
   // another version, only these two are read.
@@ -182,6 +184,24 @@ struct AskLeave {
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);
+};
+
+// leader → a node that waits to join, or is about to be dismissed (standbys/standbys.h).
+struct Standby {
+  std::string reason;
+
+  Bytes encode() const;
+  static std::optional<Standby> decode(const Bytes& body);
+};
+
+// leader → node, with only `peer`: Kind::measure_link. node → leader: Kind::link_measured.
+struct LinkMeasured {
+  NodeId peer;
+  double round_trip = 0;  // in seconds
+  double bytes_per_second = 0;
+
+  Bytes encode() const;
+  static std::optional<LinkMeasured> decode(const Bytes& body);
 };
 
 // node → leader: a worker asks for blocks. See NextBlock in calls.h for the fields.

@@ -97,6 +97,8 @@ void declare(Settings& s, ClusterOptions& o) {
   s.add("cluster.min_nodes", o.min_nodes, "minimum number of nodes; the job ends if fewer remain")
       .from(1, 4096)
       .only(if_fault_tolerant);
+  s.add("cluster.admit", o.admits_all, {{"helpful", false}, {"all", true}},
+        "which machines take part: those that make the job faster, or all");
   s.add("cluster.allow_row_reset", o.allow_row_reset,
         "continue after all copies of some rows are lost, although these rows go back to the "
         "last checkpoint or to their initial values")

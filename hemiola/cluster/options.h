@@ -50,6 +50,7 @@ struct ClusterOptions {
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // the address at which node 0 listens
   FailureDomain domain;
+  bool is_launchers = false;  // see Member
 
   // Two nodes work together only if they have the same summary. It has one setting "key = value"
   // per line, so that an error message can name what differs.
@@ -85,6 +86,9 @@ struct ClusterOptions {
   // The job ends if rows may have lost updates, even if they were restored from a checkpoint.
   // `allow_row_reset` overrides this.
   bool needs_every_update = false;
+  // Machines that do not help wait as standbys (standbys/standbys.h), unless `admits_all` is set.
+  // The node sets `has_steps` if it will report exact or local steps.
+  bool has_steps = false, admits_all = false;
   // Nodes join a running job only through the call AdmitNodes.
   bool admits_on_request = false;
   // How long a blocked job waits for the membership store, for a quorum, or for space on a disk.

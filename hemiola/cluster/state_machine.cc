@@ -12,7 +12,7 @@ constexpr size_t kMaxFutureMessages = 10'000;
 bool is_for_coordinator(Kind kind) {
   return kind == Kind::join || kind == Kind::ready || kind == Kind::failed ||
          kind == Kind::finished || kind == Kind::want_block || kind == Kind::reduce_part ||
-         kind == Kind::ask_leave;
+         kind == Kind::ask_leave || kind == Kind::link_measured;
 }
 
 // True if a message is valid only under the membership under which it was sent.
@@ -25,6 +25,9 @@ bool is_bound_to_membership(Kind kind) {
     case Kind::finished:
     case Kind::end:
     case Kind::ask_leave:
+    case Kind::standby:
+    case Kind::probe:
+    case Kind::probe_echo:
       return false;
     default:
       return true;
@@ -119,7 +122,14 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     coordinator_->defer_departures(defers_departures_);
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
     status_.set_leader_status(coordinator_->waits(now), now);
+    if (phase_ == Phase::running && !store_.unreachable_since()) {
+      if (auto standings = coordinator_->judge_machines(node_.nodes_for_tables(),
+                                                        rebalancing_.is_expected, now, out);
+          !standings.empty())
+        node_.on_standings(std::move(standings));
+    }
   }
+  report_link(probe_.on_tick(now), out);
   if (tracks_members() && leader() == options_.self && heartbeat_plan_.is_large(membership_)) {
     const MemberLinks& links = link_monitor_.links();
     heartbeat_plan_.note_doubt(links.any_in_doubt(links.report(membership_, now)));
@@ -332,6 +342,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     calls_.request_blocks(next, now, out);
     if (!coordinates()) return;
     if (next.requests_pause) coordinator_->pause();
+    if (next.trains) coordinator_->note_training(next.pass);
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
     add_to_sum(calls_.reduce(static_cast<Reduce&>(call), now, out), now, out);
@@ -358,6 +369,7 @@ void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& o
   if (ready && readiness_.sent) return out.send(leader(), Kind::ready, Ready{}.encode());
   if (ready && phase_ == Phase::connecting) {
     ++readiness_.state_machines;
+    rebalancing_.is_expected |= ready->will_rebalance;
     readiness_.message.rows += ready->rows;
     readiness_.message.needs_leaving_nodes |= ready->needs_leaving_nodes;
     return send_ready_if_due(out);
@@ -375,7 +387,7 @@ void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& o
 
 std::map<NodeId, Duration> ClusterStateMachine::waited() const {
   std::map<NodeId, Duration> members;
-  if (phase_ != Phase::running || leader() != options_.self) return members;
+  if (phase_ != Phase::running || leader() != options_.self || defers_departures_) return members;
   for (const auto& [node, time] : status_.waited()) {
     if (membership_.rank_of(node)) members[node] = time;
   }
@@ -419,6 +431,14 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     if (valid && options_.sabotage != ClusterSabotage::successor_ignores_blocks)
       calls_.on_blocks_done(*done);
     if (valid && coordinates()) coordinator_->on_blocks_done(*done, now, out);
+  } else if (message.kind == Kind::probe) {
+    return out.send(message.from, Kind::probe_echo, message.body);
+  } else if (message.kind == Kind::probe_echo) {
+    return report_link(probe_.on_echo(message, now, out), out);
+  } else if (message.kind == Kind::standby) {  // possibly from an earlier leader
+    const auto standby = Standby::decode(message.body);
+    valid = joining_.is_standby = standby.has_value();
+    if (valid) report_standby(standby->reason);
   } else if (is_part_of_child) {
     valid = on_part_of_child(message, now, out);
   } else if (message.kind == Kind::reduce_sum) {
@@ -437,6 +457,10 @@ bool ClusterStateMachine::on_part_of_child(const Envelope& message, Instant now,
   if (!part || !sum_tree_.expects(message.from, *part)) return false;
   add_to_sum(std::move(*part), now, out);
   return true;
+}
+
+void ClusterStateMachine::report_link(const std::optional<LinkMeasured>& measured, Outbox& out) {
+  if (measured) out.send(leader(), Kind::link_measured, measured->encode());
 }
 
 void ClusterStateMachine::add_to_sum(ReducePart part, Instant now, Outbox& out) {
@@ -472,6 +496,13 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
       const auto end = End::decode(message.body);
       if (end) on_end(*end, message.from, out);
       return end.has_value();
+    }
+    case Kind::measure_link: {
+      const auto order = LinkMeasured::decode(message.body);
+      if (!order || order->peer.value >= max_nodes(options_)) return false;
+      open_link(order->peer, now, out);
+      probe_.begin(order->peer, now, out);
+      return true;
     }
     case Kind::give_block: {
       const auto give = GiveBlock::decode(message.body);

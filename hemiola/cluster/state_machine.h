@@ -47,6 +47,7 @@
 #include "hemiola/cluster/node_status.h"
 #include "hemiola/cluster/options.h"
 #include "hemiola/cluster/peer_connections.h"
+#include "hemiola/cluster/standbys/link_probe.h"
 #include "hemiola/cluster/work/sum_tree.h"
 #include "hemiola/cluster/work/worker_calls.h"
 #include "hemiola/core/state_machine.h"
@@ -69,6 +70,10 @@ struct NodeLink {
   std::function<bool()> only_receives = [] { return false; };
   std::function<std::vector<WorkerSample>()> workers = [] { return std::vector<WorkerSample>(); };
   std::function<void(const JobOver&)> on_end = [](auto&) {};
+  // How many nodes should have the tables, so that these can still grow.
+  std::function<uint32_t()> nodes_for_tables = [] { return 0; };
+  // On the leader, with each heartbeat at which machines were judged.
+  std::function<void(std::vector<standbys::Standing>)> on_standings = [](auto) {};
 };
 
 class ClusterStateMachine : public StateMachine {
@@ -91,7 +96,7 @@ class ClusterStateMachine : public StateMachine {
   void set_replacement_time(Duration time) { options_.replacement_time = time; }
   // Sets Heartbeat::waited.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
-  // Empty unless this node is the leader and the workers are running.
+  // Empty unless this node is the leader and the workers are running with the model.
   std::map<NodeId, Duration> waited() const;
   // On the leader: whether the job has been asked to stop.
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
@@ -101,6 +106,11 @@ class ClusterStateMachine : public StateMachine {
   // progress log, even if this node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
   void link_to(NodeLink node) { node_ = std::move(node); }
+  // Call it before the first event, if the leader will call on_step().
+  void expect_steps() { options_.has_steps = true; }
+  void on_step(const StepSample& step, Instant now) {
+    if (coordinates()) coordinator_->on_step(step, now);
+  }
   void admit_only_on_request() { options_.admits_on_request = true; }
   // This is known only when the program has declared its tables. Call it before the first event.
   void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
@@ -111,6 +121,8 @@ class ClusterStateMachine : public StateMachine {
  protected:
   // Warns that the program may hang.
   virtual void report_stall(const std::string& line, Outbox& out) { out.log(Level::warning, line); }
+  // This node's machine does not take part, for that reason.
+  virtual void report_standby(const std::string&) {}
   // The job is over for this node, and its hung program will never notice that.
   virtual void abandon_program(const JobOver&) {}
 
@@ -125,6 +137,7 @@ class ClusterStateMachine : public StateMachine {
     NodeId leader{0};  // the presumed leader, used until this node has a membership
     std::string leader_address;
     bool requested = false;
+    bool is_standby = false;
     Instant waiting_since;  // to be admitted, or for work to start under the current membership
     Duration logged_wait;   // how long it had waited when that was last logged
   };
@@ -137,7 +150,8 @@ class ClusterStateMachine : public StateMachine {
   };
   // On the leader, under the current membership.
   struct Rebalancing {
-    bool wanted = false;  // RebalanceReady has arrived
+    bool is_expected = false;  // large tables are being copied
+    bool wanted = false;       // RebalanceReady has arrived
     // The number of open DeferRebalancing periods.
     int deferrals = 0;
   };
@@ -160,6 +174,7 @@ class ClusterStateMachine : public StateMachine {
   bool on_leader_message(const Envelope& message, Instant now, Outbox& out);
   bool on_part_of_child(const Envelope& message, Instant now, Outbox& out);
   bool on_sum(const Envelope& message, Outbox& out);
+  void report_link(const std::optional<LinkMeasured>& measured, Outbox& out);
   void add_to_sum(ReducePart part, Instant now, Outbox& out);
   void on_heartbeat(NodeId from, Generation generation, Heartbeat heartbeat, Instant now,
                     Outbox& out);
@@ -251,6 +266,7 @@ class ClusterStateMachine : public StateMachine {
   NodeStatus status_;
   WorkerCalls calls_;
   SumTree sum_tree_;
+  standbys::LinkProbe probe_;
   std::optional<Coordinator> coordinator_;  // on the leader, or a node that tries to replace it
 
   Joining joining_;

@@ -99,7 +99,7 @@ void ClusterStateMachine::leave_if_in_the_way(Outbox& out) {
   if (!calls_.knows_of_work()) return;
 
   // The only node is replaced from a checkpoint, which pays only if another waits to be admitted.
-  const bool is_awaited = !is_stopping && coordinates() && coordinator_->has_node_to_admit();
+  const bool is_awaited = !is_stopping && coordinates() && coordinator_->has_waiting_node();
   const Activities job = membership_.nodes() > 1 ? status_.activities_in(membership_)
                          : is_awaited            ? kWaiting
                                                  : 0;
@@ -123,6 +123,9 @@ void ClusterStateMachine::end_as_hung(Outbox& out) {
 void ClusterStateMachine::end_after_leaving(Outbox& out) {
   if (was_hung_) return end_as_hung(out);
   JobOver outcome{true, name_of(options_.self) + " has left on request"};
+  outcome.becomes_standby = !leave_request_ && membership_.leaves(options_.self);
+  if (outcome.becomes_standby)
+    outcome.reason = name_of(options_.self) + " has left to wait as a standby";
   outcome.left = true;
   outcome.early = true;
   end_with(std::move(outcome), out);

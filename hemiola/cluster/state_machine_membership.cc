@@ -50,6 +50,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.instance = options_.instance;
   join.address = options_.address;
   join.domain = options_.domain;
+  join.is_launchers = options_.is_launchers;
   join.job_summary = options_.job_summary;
   join.is_loading_data = status_.is_loading();
   join.data = data_;
@@ -59,6 +60,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
 // The leader does not log this wait, because its coordinator logs a more detailed message.
 void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   if ((phase_ != Phase::joining && phase_ != Phase::connecting) || coordinates()) return;
+  if (phase_ == Phase::joining && joining_.is_standby) return;
   const bool replaces_leader = phase_ == Phase::joining && leader() == options_.self;
   if (!replaces_leader && !connections_.is_connected(leader())) return;
   if (!status_.loading().empty()) return;  // the leader logs which nodes are still loading

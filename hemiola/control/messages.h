@@ -199,7 +199,8 @@ struct HostSetup {
   std::string token, key, name;
   std::string listen;
   uint32_t slots = 0;
-  auto fields() { return std::tie(token, key, name, listen, slots); }
+  bool is_launchers = false;  // it is on the launcher's machine, for the nodes of -n
+  auto fields() { return std::tie(token, key, name, listen, slots, is_launchers); }
 };
 
 using Message = std::variant<Welcome, Status, Orders, Dismissal, Proposal, Printed, LinkRequest,

@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-constexpr char kOutcomeMessage = 'r';
+constexpr char kOutcomeMessage = 'r', kStandbyMessage = 's';
 constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
 // Less than a socket's buffer, so that reporting never blocks.
 constexpr size_t kMaxReasonBytes = 1 << 15;
@@ -36,6 +36,10 @@ std::string encode_outcome(const NodeOutcome& outcome) {
   return message.append(outcome.reason, 0, size);
 }
 
+std::string encode_standby(const std::string& reason) {
+  return kStandbyMessage + encode_outcome({.reason = reason}).substr(1);
+}
+
 void NodeReports::append(std::string_view bytes) {
   unparsed_ += bytes;
   size_t parsed = 0;
@@ -49,9 +53,9 @@ void NodeReports::append(std::string_view bytes) {
 
 size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
-  if (kind != kOutcomeMessage) {
+  if (kind != kOutcomeMessage && kind != kStandbyMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
-    if (kind == kAdvancedMessage) report_.advanced = true;
+    if (kind == kAdvancedMessage) report_.advanced = true, report_.standby.clear();
     if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
     return 1;
   }
@@ -61,6 +65,7 @@ size_t NodeReports::parse_message(std::string_view bytes) {
   std::memcpy(&size, &bytes[header - sizeof size], sizeof size);
   if (bytes.size() - header < size) return 0;
   const std::string content(bytes.substr(header, size));
+  if (kind == kStandbyMessage) return report_.standby = content, header + size;
   const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);
   if (!report_.outcome) report_.outcome = {static_cast<uint8_t>(bytes[1]), code, content};
   report_.finishing = true;

@@ -4,6 +4,7 @@
 //   'j'                          it joins the job, and must later report an outcome
 //   'a'                          it has advanced the job for the first time
 //   'f'                          the job has ended on this node, which is writing its results
+//   's' status code size reason  its machine waits as a standby; only `reason` counts
 //   'r' status code size reason  its NodeOutcome; `status` and `code` take one byte each
 //
 // `size` is the length of the rest, in four bytes.
@@ -53,13 +54,15 @@ struct NodeReport {
   bool joined = false, advanced = false;
   bool finishing = false;                   // an outcome implies it
   std::optional<NodeOutcome> outcome = {};  // only the first counts
-  LastWork last_work = {};                  // its agent adds this after its end
+  std::string standby = {};  // the latest reason for which it waits, if it has not advanced since
+  LastWork last_work = {};   // its agent adds this after its end
 };
 
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
 std::string encode_outcome(const NodeOutcome& outcome);
+std::string encode_standby(const std::string& reason);
 
 // Reads a node's messages, which may arrive in arbitrary fragments.
 class NodeReports {

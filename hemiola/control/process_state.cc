@@ -35,6 +35,7 @@ Ending ProcessState::ending() const {
     case kStoppedEarlyStatus:
       return Ending::stopped;
     case kLeftStatus:
+    case kStandbyStatus:
       return Ending::left;
     case kFencedStatus:
       return Ending::lost;
@@ -72,7 +73,7 @@ std::string ProcessState::end_summary() const {
     case Ending::stopped:
       return "stopped gracefully";
     case Ending::left:
-      return "left";
+      return becomes_standby() ? "became a standby" : "left";
     case Ending::threw:
       return "failed";
     case Ending::lost:

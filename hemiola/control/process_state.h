@@ -45,6 +45,9 @@ struct ProcessState {
   Ending ending() const;
   bool is_graceful() const;  // finished, stopped or left
   bool is_fault() const { return ending() == Ending::crashed || ending() == Ending::threw; }
+  bool becomes_standby() const {
+    return report.outcome && report.outcome->status == kStandbyStatus;
+  }
   bool reported(ErrorCode code) const { return report.outcome && report.outcome->code == code; }
 
   // REQUIRES: !running.

@@ -71,6 +71,7 @@ Bytes encode(const StartupMessage& startup) {
   w.put_text(p.agent)
       .put_text(p.store_socket)
       .put(p.on_one_machine)
+      .put(p.is_launchers)
       .put(p.joins_later)
       .put(p.precedes_job)
       .put(p.instance);
@@ -108,6 +109,7 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   startup.place.agent = r.get_text();
   startup.place.store_socket = r.get_text();
   startup.place.on_one_machine = r.get<bool>();
+  startup.place.is_launchers = r.get<bool>();
   startup.place.joins_later = r.get<bool>();
   startup.place.precedes_job = r.get<bool>();
   startup.place.instance = r.get<uint64_t>();

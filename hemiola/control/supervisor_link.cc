@@ -92,6 +92,11 @@ void SupervisorLink::report(const std::exception& error) {
   send_on_control(fd_, message.data(), message.size());
 }
 
+void SupervisorLink::report_standby(const std::string& reason) {
+  const std::string message = encode_standby(reason);
+  send_on_control(fd_, message.data(), message.size());
+}
+
 void SupervisorLink::report_advance() { send_on_control(fd_, &kAdvancedMessage, 1); }
 
 }  // namespace hemiola

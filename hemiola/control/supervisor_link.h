@@ -33,8 +33,9 @@ class SupervisorLink {
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);
-  // This is no outcome, and may be called often and in any thread.
+  // These are no outcomes, and may be called often and in any thread.
   void report_advance();
+  void report_standby(const std::string& reason);
 
  private:
   bool has_joined_ = false;  // of_this_process() has returned this object

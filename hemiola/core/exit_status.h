@@ -19,6 +19,7 @@ inline constexpr int kStoppedEarlyStatus = 130;  // stopped on request or by a t
 inline constexpr int kFencedStatus = 3;  // the other nodes removed it from the job, and continue
 inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continues
 inline constexpr int kNodeOnlyFailureStatus = 5;  // one of its workers failed; the others continue
+inline constexpr int kStandbyStatus = 6;          // it left, and must be started again as a standby
 
 inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
 
@@ -39,7 +40,7 @@ inline int exit_status(const JobOver& over) {
 
 // For a node under the supervisor, which itself exits with 0 only if a node has.
 inline int exit_status_for_launcher(const JobOver& over) {
-  if (over.left) return kLeftStatus;
+  if (over.left) return over.becomes_standby ? kStandbyStatus : kLeftStatus;
   if (!over.ok && over.node_only_failure) return kNodeOnlyFailureStatus;
   if (!over.ok && over.fenced) return kFencedStatus;
   return exit_status(over);

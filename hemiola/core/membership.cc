@@ -11,7 +11,7 @@ void encode(Writer& out, const std::vector<Member>& members) {
   out.put(static_cast<uint32_t>(members.size()));
   for (const Member& m : members) {
     out.put(m.node).put(m.workers).put(m.first_worker).put(m.instance).put_text(m.address);
-    out.put(m.domain);
+    out.put(m.domain).put(m.is_launchers);
   }
 }
 
@@ -23,6 +23,7 @@ Member decode_member(Reader& in) {
   m.instance = in.get<uint64_t>();
   m.address = in.get_text();
   m.domain = in.get<FailureDomain>();
+  m.is_launchers = in.get<bool>();
   return m;
 }
 

@@ -29,6 +29,7 @@ struct Member {
   WorkerId first_worker;  // its workers are first_worker .. first_worker + workers - 1
   uint64_t instance = 0;  // tells two processes with the same NodeId apart
   FailureDomain domain = {};
+  bool is_launchers = false;  // the launcher has started it on its own machine
 };
 
 struct Membership {

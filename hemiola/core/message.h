@@ -52,6 +52,11 @@ enum class Kind : uint16_t {
   reduce_sum = 0x0113,   // the result of that sum
   blocks_done = 0x0114,
   ask_leave = 0x0115,  // a node asks the leader to let it leave, or to end the whole job
+  standby = 0x0120,    // the leader says why the node's machine does not take part
+  measure_link = 0x0121,
+  link_measured = 0x0122,
+  probe = 0x0123,  // the receiver sends the body back
+  probe_echo = 0x0124,
 
   // Parameter tables (table/messages.h).
   table_frame = 0x0201,  // a bundle of requests, rows and updates

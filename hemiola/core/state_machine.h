@@ -152,6 +152,7 @@ struct StateReady {
   RowsRecovered rows{};  // restored by this node
   // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
   bool needs_leaving_nodes = false;
+  bool will_rebalance = false;  // see RebalanceReady
 };
 // Only on the leader: partitions have been copied to the nodes that should own them. Owners change
 // only between generations, so the same members should begin a new one.
@@ -181,6 +182,8 @@ struct JobOver {
   bool node_only_failure = false;
   // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
   ErrorCode code = ErrorCode::job_failed;
+  // It has `left` because its machine does not help, and should be started again as a standby.
+  bool becomes_standby = false;
 };
 using Notice = std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected,
                             StateReady, RebalanceReady, JoiningThrough>;

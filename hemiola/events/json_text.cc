@@ -147,6 +147,16 @@ Json::Object event_json(const WaitingForDiskSpace& e) {
   return {{"event", "waiting_for_disk_space"}, {"seconds", e.seconds}};
 }
 
+Json::Object event_json(const MachineJudged& e) {
+  return {{"event", "machine_judged"},
+          {"machine", e.machine},
+          {"takes_part", e.takes_part},
+          {"problem", e.problem},
+          {"step_with", e.step_with},
+          {"step_without", e.step_without},
+          {"text", e.text}};
+}
+
 Json::Object event_json(const CommunicationBound& e) {
   return {{"event", "communication_bound"}, {"share", e.share}, {"scheme_to_try", e.scheme_to_try}};
 }

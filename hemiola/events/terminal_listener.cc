@@ -84,6 +84,7 @@ class TerminalPrinter {
   void operator()(const StopRequested&) {}
 
   void operator()(const TextOutput& event) { print(replace_control_characters(event.text)); }
+  void operator()(const MachineJudged& event) { (*this)(LogMessage{Level::warning, event.text}); }
   void operator()(const CommunicationBound& event) {
     print(fmt::format("every node spends at least {:.0f} % of its time communicating; {}\n",
                       100 * event.share, event.advice));

@@ -60,7 +60,8 @@ Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& to
   const std::vector<std::string> names = is_local ? std::vector{host_name()} : options.hosts;
   for (uint32_t node = 0; node < nodes; ++node) {
     const std::string& name = names[node % names.size()];
-    if (host_at(name) == size()) hosts_.push_back({{.token = token, .name = name}});
+    if (host_at(name) == size())
+      hosts_.push_back({{.token = token, .name = name, .is_launchers = is_local}});
     ++hosts_[host_at(name)].setup.slots;
   }
   if (options.is_local()) return;
@@ -127,6 +128,7 @@ void Hosts::become_agent(const HostSetup& setup, net::Fd parent) const try {
                            .command = node_command_of(options_),
                            .is_built_in = options_.command.empty(),
                            .slots = setup.slots,
+                           .is_launchers = setup.is_launchers,
                            .address = listens ? net::Address::parse(setup.listen) : net::Address()};
   ::_exit(run_child_agent(agent,
                           listens ? net::Listener::open(setup.listen) : net::Listener::none(),

@@ -129,6 +129,7 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
     ++never_joined_;
     return;
   }
+  if (p.becomes_standby() && node.is_wanted) node.restart_at = now;
   if (p.is_graceful() && (has_begun_ || !options_.survives || is_ending())) return;
 
   const bool was_useful = has_lasted(since.advanced, kStableTime, since.reported.value_or(now));

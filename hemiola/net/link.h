@@ -1,9 +1,9 @@
 // One authenticated connection to a peer, with or without TLS. It never blocks, and only the holder
 // of the loop lock may use it.
 //
-// Exact steps and file transfers keep megabytes in flight, and a heartbeat behind them would make a
-// healthy node look silent. Their messages are therefore *bulk*: they keep their order among
-// themselves, but other messages overtake every bulk frame whose sending has not begun.
+// Exact steps, probes and file transfers keep megabytes in flight, and a heartbeat behind them
+// would make a healthy node look silent. Their messages are therefore *bulk*: they keep their order
+// among themselves, but other messages overtake every bulk frame whose sending has not begun.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,8 @@
 namespace hemiola::net {
 
 constexpr bool is_bulk(Kind kind) {
-  return machine_of(kind) == StateMachineId::steps || machine_of(kind) == StateMachineId::files;
+  return machine_of(kind) == StateMachineId::steps || machine_of(kind) == StateMachineId::files ||
+         kind == Kind::probe || kind == Kind::probe_echo;
 }
 
 // A message that has not been framed yet.

@@ -174,13 +174,14 @@ void TableStateMachine::Parts::report_progress() {
   if (!reported_ready_) recovered_ = context_.tables.unreported_recovery;
   // Until all partitions are replicated, the copies on leaving nodes may be the only backups. So
   // StateReady asks those nodes to stay, and is sent again when they are no longer needed.
+  const bool will_rebalance =
+      std::ranges::any_of(services_.view(), &table::TableService::needs_rebalancing);
   if (!reported_ready_ || (reported_replicated_ && place.leaving > 0)) {
-    context_.out->notify(
-        StateReady{StateMachineId::table, recovered_, !reported_replicated_ && place.leaving > 0});
+    context_.out->notify(StateReady{StateMachineId::table, recovered_,
+                                    !reported_replicated_ && place.leaving > 0, will_rebalance});
   }
   reported_ready_ = true;
-  if (reported_replicated_ && !place.leaves() &&
-      std::ranges::any_of(services_.view(), &table::TableService::needs_rebalancing)) {
+  if (reported_replicated_ && !place.leaves() && will_rebalance) {
     context_.frames.open(NodeId{0}, table::Section::replicated);
   }
 }

@@ -91,6 +91,17 @@ struct NodesChanged {
   uint32_t nodes_left = 0;  // those that have left gracefully, rather than failed
 };
 
+// The leader has decided whether a machine takes part or waits as a standby, or has found that one
+// which has to take part does not help.
+struct MachineJudged {
+  std::string machine;  // its name
+  bool takes_part = false;
+  std::string problem;  // why it does not help, such as "bandwidth"; empty if it does
+  // The seconds of a step with and without it. One of the two may be an estimate.
+  double step_with = 0, step_without = 0;
+  std::string text;  // for people
+};
+
 // This process begins to load the data or to save the model. The activity lasts until
 // ActivityEnded, the next ActivityStarted, or the end of the run.
 struct ActivityStarted {
@@ -180,10 +191,11 @@ struct TextOutput {
   std::string text;  // whole lines
 };
 
-using RunEvent = std::variant<RunStarted, Progress, EpochFinished, MetricsPlotted, NodesChanged,
-                              ActivityStarted, ActivityEnded, ModelSaved, CheckpointSaved,
-                              NodeKilled, WaitingForDiskSpace, CommunicationBound, StopRequested,
-                              ReportWritten, RunFinished, RunFailed, LogMessage, TextOutput>;
+using RunEvent =
+    std::variant<RunStarted, Progress, EpochFinished, MetricsPlotted, NodesChanged, MachineJudged,
+                 ActivityStarted, ActivityEnded, ModelSaved, CheckpointSaved, NodeKilled,
+                 WaitingForDiskSpace, CommunicationBound, StopRequested, ReportWritten, RunFinished,
+                 RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

@@ -23,7 +23,7 @@ def note(name, value):
 
 
 def work():
-    time.sleep(0 if sys.argv[3:] else 0.03)
+    time.sleep(0 if sys.argv[3:] else 2 if Path("slow").exists() else 0.03)
 
 
 def hold_if_asked():
@@ -50,8 +50,12 @@ def exact_steps():
     while Path("preparing").exists():
         work()
     weights = np.arange(1000, dtype=np.float32)
-    exact = run._exact_steps([("weights", weights.size, True)], save=lambda: [weights],
-                             load=lambda view: np.copyto(weights, np.frombuffer(view, np.float32)))
+
+    def load(view):
+        work()
+        np.copyto(weights, np.frombuffer(view, np.float32))
+
+    exact = run._exact_steps([("weights", weights.size, True)], save=lambda: [weights], load=load)
     model = run.state("model", {"weights": weights.copy()})
     for _ in epochs(run):
         for step in exact.steps(STEPS):

@@ -1,6 +1,7 @@
 """Jobs on machines with separate disks, real NAT rules and a real sshd."""
 
 import contextlib
+import json
 import os
 import re
 import shlex
@@ -442,7 +443,7 @@ def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network
     fleet = Fleet(network.public("launcher"), mode)
     a, b = map(network.public, "ab")
     with monkeypatch.context() as patch:
-        patch.setitem(ENVIRONMENT, "HEMIOLA_SETTINGS", IMPATIENT)
+        patch.setitem(ENVIRONMENT, "HEMIOLA_SETTINGS", f"{IMPATIENT} cluster.admit=all")
         fleet.launch(f"--listen={PORT}", f"cluster.patience_s={patience}")
     fleet.wait_for_training(fleet.home)
     agents = [fleet.add(a), fleet.add(b)]
@@ -504,6 +505,48 @@ def test_a_new_run_names_the_checkpoint_that_a_machine_has_of_a_lost_one(network
     fresh.launcher = fresh.start(a, *words)
     fresh.finish(fresh.add(a))
     assert int(notes("epochs-a")[0]) >= reached - 1
+
+
+def add_standby(network, fleet, obstacle):
+    """Returns the machine and its agent once it has been told that it waits."""
+    machine = network.public("standby")
+    if obstacle == "bandwidth":
+        machine.shell("tc qdisc add dev own root tbf rate 200kbit burst 4kb latency 2s")
+    else:
+        (machine.disk / "slow").touch()
+    agent = fleet.join(machine)
+    fleet.wait_until(lambda: "standby waits as a standby" in log_of(machine))
+    return machine, agent
+
+
+def test_a_machine_that_does_not_help_leaves_after_its_trial_and_waits(network, fleet):
+    fleet.listen("cluster.admit=helpful")
+    member = fleet.add(network.public("member"))
+    _, agent = add_standby(network, fleet, "speed")
+    fleet.wait_until(lambda: notes("starts").count("standby") == 2)
+    survived = fleet.finish(member, agent)
+    assert (survived["nodes_joined"], survived["nodes_left"], survived["nodes_lost"]) == (1, 1, 0)
+    assert survived["longest_pause"] >= 2  # it has taken that long to load the model
+    verdict, = fleet.events("machine_judged")
+    assert (verdict["machine"], verdict["takes_part"]) == ("standby", False)
+    record = json.loads((fleet.run / "record.json").read_text())
+    assert [m["takes_part"] for m in record["run"]["machines"]] in ([True, False], [True])
+
+
+@pytest.mark.parametrize("end", ["vanishes", "leaves"])
+def test_a_standby_continues_from_the_checkpoint_without_the_only_member(network, fleet, end):
+    needs("tc")
+    fleet.listen("cluster.admit=helpful", "checkpoint.every=1 s", IMPATIENT)
+    agent = fleet.add(member := network.public("member"))
+    standby, other_agent = add_standby(network, fleet, "bandwidth")
+    fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
+    assert not notes("epochs-standby") and not fleet.events("nodes_changed")
+    standby.shell("tc qdisc delete dev own root")
+    member.vanish() if end == "vanishes" else agent.terminate()
+    fleet.wait_for_training(standby)
+    fleet.finish(other_agent)
+    assert int(notes("epochs-standby")[0]) > 1
+    assert "All nodes were started again" in (fleet.run / "report.html").read_text()
 
 
 @pytest.mark.parametrize("mode", ["tables", "exact_steps"])

@@ -14,7 +14,8 @@ from conftest import COMMAND, wait_until
 from jobs import TIMEOUT_S, events_in
 
 PORT = 7000
-ENVIRONMENT = os.environ | {"OMP_NUM_THREADS": "1"}
+# No second machine helps so small a model.
+ENVIRONMENT = os.environ | {"OMP_NUM_THREADS": "1", "HEMIOLA_SETTINGS": "cluster.admit=all"}
 
 
 def notes(name):

@@ -60,7 +60,7 @@ def machines():
 def train(nodes_per_machine, *arguments):
     job = Job(write_script(PROGRAM), *arguments, nodes=2 * nodes_per_machine,
               options=["--hosts", ",".join(HOSTS[:2] * nodes_per_machine),
-                       "--ssh", Path("ssh").absolute()])
+                       "--ssh", Path("ssh").absolute(), "cluster.admit=all"])
     assert job.wait() == 0 and not Path("wrong").exists()
 
 

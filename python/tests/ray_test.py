@@ -89,6 +89,11 @@ def solo_result():
     return result
 
 
+@pytest.fixture(autouse=True)
+def every_machine_trains(monkeypatch):
+    monkeypatch.setenv("HEMIOLA_SETTINGS", "cluster.admit=all")
+
+
 def test_the_page_runs():
     run_page(ROOT / "docs/python/ray.md")
 
@@ -211,7 +216,7 @@ def test_tasks_and_raylets_fail_or_are_drained_and_nothing_is_lost(cluster):
 
     Path("count.toml").write_text("[cluster]\nnodes = 2\nworkers = 1\n")
     job = subprocess.Popen(
-        [*COMMAND, "train", "count.toml", "--on", "ray", "model.kind=count",
+        [*COMMAND, "train", "count.toml", "--on", "ray", "model.kind=count", "cluster.admit=all",
          "data.generator=numbers", "data.examples=10000", "train.epochs=10000",
          "train.evaluate_every=0", "sync.scheme=async", "--stall-chance=1", "--stall=5ms",
          "checkpoint.every=1s", "--quiet", "--events=events.jsonl"])

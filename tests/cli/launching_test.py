@@ -16,7 +16,8 @@ from conftest import EVENTS, ROOT, alive, children, free_port, kill_and_wait, wa
 
 LAUNCH = ROOT / "examples/launch"
 SMALL = ["data.examples=60000", "train.epochs=5"]
-LONG = ["data.examples=300000", "train.epochs=100000", "train.evaluate_every=0"]
+LONG = ["data.examples=300000", "train.epochs=100000", "train.evaluate_every=0",
+        "cluster.admit=all"]
 
 
 def check_complete_run(summary, nodes, epochs=5):

@@ -29,7 +29,7 @@ rm "fails-once-$host" 2>/dev/null && exit 255
 exec unshare -m sh -c "mount --bind disk-$host runs && $*"
 """
 FIRST, SECOND = "127.0.0.1", "127.0.0.2"
-ON_HOSTS = [f"--hosts={FIRST},{SECOND}", "--ssh=./ssh"]
+ON_HOSTS = [f"--hosts={FIRST},{SECOND}", "--ssh=./ssh", "cluster.admit=all"]
 ENDLESS = "train.epochs=1000000"
 
 

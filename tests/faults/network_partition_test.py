@@ -54,7 +54,8 @@ class Cluster:
         """As on Ray, the launcher runs no node and begins when it has three."""
         address, token = f"{SWITCH_ADDRESS}:{PORT}", {"HEMIOLA_TOKEN": TOKEN}
         self.launcher = self._start(SWITCH, [], token, [
-            *ENDLESS, *settings, "--nodes=3", "--started-by=Ray", f"--listen={address}"])
+            *ENDLESS, *settings, "--nodes=3", "--started-by=Ray", f"--listen={address}",
+            "cluster.admit=all"])
         for n in range(3):
             self._add_machine(n, ["join", address], token, has_own_disk=True)
         self._await_training()

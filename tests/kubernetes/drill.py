@@ -16,6 +16,7 @@ JOB_FILE = """
 data = {{examples = 200_000, users = 400, items = 300}}
 model = {{kind = "mf", dim = 4}}
 train = {{epochs = {epochs}}}
+cluster = {{admit = "all"}}
 """
 
 

@@ -428,7 +428,7 @@ def test_a_count_is_exact_when_a_node_fails_in_a_block(here, what, node):
 
 def start_tasks(here, count, *args):
     port = free_port()
-    return [here.start("run", *args, env=task_environment(rank, count, port))
+    return [here.start("run", "cluster.admit=all", *args, env=task_environment(rank, count, port))
             for rank in range(count)]
 
 
@@ -467,7 +467,7 @@ def test_missing_data_fail_the_job(here):
 
 def test_hosts_are_reached_over_ssh_and_a_killed_node_is_replaced(here):
     pathlib.Path(here.write("ssh", SSH)).chmod(0o755)
-    assert run(here, "hemiola run --hosts localhost,127.0.0.1 -n 3 --ssh ./ssh "
+    assert run(here, "hemiola run --hosts localhost,127.0.0.1 -n 3 --ssh ./ssh cluster.admit=all "
                "./probe kill 1") == "right\n"
     hosts = sorted((here.folder / "hosts").read_text().split())
     assert hosts == ["127.0.0.1", "localhost"]

@@ -59,4 +59,4 @@ def host_options(name: str, folder: pathlib.Path) -> list[str]:
     ssh = folder / "ssh"
     ssh.write_text(SSH.format(name=name))
     ssh.chmod(0o755)
-    return ["--hosts", ",".join(HOSTS), "--ssh", str(ssh)]
+    return ["--hosts", ",".join(HOSTS), "--ssh", str(ssh), "cluster.admit=all"]

@@ -121,6 +121,7 @@ ClusterOptions TrialRun::cluster_options(const WatchedProcess& process) const {
   o.sabotage = trial_.sabotage;
   if (!trial_.machines.empty() && !trial_.hides_machines)
     o.domain.machine = trial_.machines[process.node.value];
+  o.admits_all = true;
   if (trial_.large_job_heartbeats) o.max_nodes_always_alert = 2;
   return o;
 }

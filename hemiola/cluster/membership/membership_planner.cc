@@ -68,9 +68,10 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   const bool admits = stage == Stage::gathering || is_admitting_ || !options_.admits_on_request;
   for (const auto& [node, join] : joining_) {
     const bool would_delay_job =
-        stage == Stage::stopping || (join.is_loading_data && stage != Stage::gathering);
+        stage == Stage::stopping ||
+        (stage != Stage::gathering && (join.is_loading_data || !standbys_.admits(join)));
     if (!takes_requests || !admits || would_delay_job || next.has(node)) continue;
-    next.members.push_back({node, join.address, join.workers, {}, join.instance, join.domain});
+    next.members.push_back(join.as_member());
   }
   uint32_t workers = 0;
   for (Member& m : next.members) {
@@ -80,9 +81,10 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   return next;
 }
 
-bool MembershipPlanner::has_node_to_admit() const {
+bool MembershipPlanner::has_node_to_admit(bool counts_standbys) const {
   return !is_blocked() && std::ranges::any_of(joining_, [&](const auto& entry) {
-    return !entry.second.is_loading_data && !membership_.has(entry.first);
+    return !entry.second.is_loading_data && !membership_.has(entry.first) &&
+           (counts_standbys || standbys_.admits(entry.second));
   });
 }
 
@@ -151,6 +153,12 @@ bool MembershipPlanner::request_leave(NodeId node, bool may_wait, Instant now) {
   const auto [request, is_first] = leave_requests_.try_emplace(node, LeaveRequest{now});
   request->second.may_wait = may_wait;
   return is_first;
+}
+
+std::set<NodeId> MembershipPlanner::asking_to_leave() const {
+  std::set<NodeId> nodes;
+  for (const auto& [node, request] : leave_requests_) nodes.insert(node);
+  return nodes;
 }
 
 // Nodes that cannot wait always leave. The others leave only if enough members would stay.

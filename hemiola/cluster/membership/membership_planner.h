@@ -11,6 +11,7 @@
 
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
+#include "hemiola/cluster/standbys/standbys.h"
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {
@@ -19,9 +20,10 @@ class MembershipPlanner {
  public:
   enum class Stage : uint8_t { gathering, connecting, running, stopping };
 
-  // Both arguments must outlive the planner. `membership` is always the coordinator's current one.
-  MembershipPlanner(const ClusterOptions& options, const Membership& membership)
-      : options_(options), membership_(membership) {}
+  // The arguments must outlive the planner. `membership` is always the coordinator's current one.
+  MembershipPlanner(const ClusterOptions& options, const Membership& membership,
+                    const standbys::Standbys& standbys)
+      : options_(options), membership_(membership), standbys_(standbys) {}
 
   // Logs and forgets the changes that the new membership has made.
   void on_membership_changed(Outbox& out);
@@ -42,7 +44,7 @@ class MembershipPlanner {
     return joining_.insert_or_assign(node, join).second;
   }
   bool drop_joining(NodeId node) { return joining_.erase(node) > 0; }
-  bool has_node_to_admit() const;
+  bool has_node_to_admit(bool counts_standbys = false) const;
   // See AdmitNodes. The request holds until the next membership.
   void request_admission() { is_admitting_ = true; }
   bool is_admitting() const { return is_admitting_; }
@@ -65,6 +67,7 @@ class MembershipPlanner {
   // would leave the job with fewer than ClusterOptions::min_nodes nodes. Returns true for the
   // node's first request.
   bool request_leave(NodeId node, bool may_wait, Instant now);
+  std::set<NodeId> asking_to_leave() const;
   struct Departure {
     std::vector<NodeId> leaving;
     size_t staying = 0;
@@ -91,6 +94,7 @@ class MembershipPlanner {
 
   const ClusterOptions& options_;
   const Membership& membership_;
+  const standbys::Standbys& standbys_;
   std::map<NodeId, Join> joining_;
   std::set<NodeId> removed_;
   std::set<NodeId> excluded_;

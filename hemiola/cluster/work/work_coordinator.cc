@@ -38,6 +38,7 @@ void WorkCoordinator::on_membership_changed(Instant changed_at) {
   planned_pass_.reset();
   waiting_for_plan_.clear();
   assigned_.clear();
+  pass_meter_ = PassMeter(membership_.nodes(), membership_.workers());
   paused_ = false;
   reducer_ = Reducer(membership_.workers());
   complete_sum_.reset();
@@ -76,9 +77,10 @@ void WorkCoordinator::start(Instant now) {
 }
 
 std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_plan(
-    uint32_t pass, std::shared_ptr<const BlockPlan> plan, Outbox& out) {
+    uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out) {
   if (knows_plan_of(pass)) return {};
   planned_pass_ = pass;
+  examples_in_plan_ = static_cast<double>(plan->examples());
   const uint64_t hash = hash_of(*plan);
   const uint32_t workers_per_node = membership_.members.front().workers;
   schedulers_.try_emplace(hash, std::move(plan), membership_.workers(), workers_per_node,
@@ -90,13 +92,13 @@ std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_plan(
     recent_plans_.pop_front();
   }
   for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) {
-    if (auto other = on_want_block(want, out)) return other;
+    if (auto other = on_want_block(want, now, out)) return other;
   }
   return {};
 }
 
 std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_want_block(const WantBlock& want,
-                                                                         Outbox& out) {
+                                                                         Instant now, Outbox& out) {
   if ((stopping_ && want.may_stop) || paused_) {
     refuse_block(want, out);
     return {};
@@ -117,6 +119,12 @@ std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_want_block(const W
   const auto given = scheduler().assign_blocks(want.worker, want.pass, want.seed, want.unfinished,
                                                want.max_blocks);
   assigned_.insert(given.begin(), given.end());
+  double examples = 0;
+  for (const uint32_t block : given)
+    examples += static_cast<double>(scheduler().plan().blocks[block].examples);
+  if (want.pass == training_pass_ && examples > 0)
+    pass_meter_.on_assigned(want.pass, *membership_.rank_of(node), given.size(),
+                            examples / examples_in_plan_, now);
   out.send(node, Kind::give_block, GiveBlock{want.worker, want.pass, given}.encode());
   return {};
 }

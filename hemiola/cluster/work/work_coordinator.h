@@ -16,6 +16,7 @@
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
 #include "hemiola/cluster/work/block_scheduler.h"
+#include "hemiola/cluster/work/pass_meter.h"
 #include "hemiola/cluster/work/reducer.h"
 #include "hemiola/core/state_machine.h"
 
@@ -48,11 +49,15 @@ class WorkCoordinator {
     std::string error;
   };
   [[nodiscard]] std::optional<OtherPlan> on_plan(uint32_t pass,
-                                                 std::shared_ptr<const BlockPlan> plan,
+                                                 std::shared_ptr<const BlockPlan> plan, Instant now,
                                                  Outbox& out);
-  [[nodiscard]] std::optional<OtherPlan> on_want_block(const WantBlock& want, Outbox& out);
+  [[nodiscard]] std::optional<OtherPlan> on_want_block(const WantBlock& want, Instant now,
+                                                       Outbox& out);
   // Returns an error that must end the job, or an empty string.
   [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
+
+  void note_training(uint32_t pass) { training_pass_ = pass; }
+  PassMeter::Samples take_samples() { return pass_meter_.take_samples(); }
 
   bool covers(const ReducePart& part) const { return reducer_.covers(part); }
   // Notes the node's latest Heartbeat::awaited_sum.
@@ -101,6 +106,9 @@ class WorkCoordinator {
   std::optional<uint32_t> planned_pass_;           // the latest pass whose plan is known
   std::vector<WantBlock> waiting_for_plan_;        // requests for a pass whose plan is unknown
   std::set<uint32_t> assigned_;                    // blocks that are assigned and not yet finished
+  std::optional<uint32_t> training_pass_;
+  double examples_in_plan_ = 0;
+  PassMeter pass_meter_;
   bool paused_ = false;
   bool stopping_ = false;
 

@@ -15,13 +15,13 @@ class BlockRequests : public testing::Test {
     work_.start(Instant{});
   }
 
-  void tell_plan() { EXPECT_FALSE(work_.on_plan(0, plan_, out_)); }
+  void tell_plan() { EXPECT_FALSE(work_.on_plan(0, plan_, {}, out_)); }
 
   void request_block() {
     const WantBlock want{.worker = WorkerId{0},
                          .blocks = static_cast<uint32_t>(plan_->blocks.size()),
                          .plan_hash = hash_of(*plan_)};
-    EXPECT_FALSE(work_.on_want_block(want, out_));
+    EXPECT_FALSE(work_.on_want_block(want, {}, out_));
   }
 
   // For each answer so far, the number of blocks in it.

@@ -71,6 +71,7 @@ void BlockClient::request() {
   call_.max_blocks = pass_.batches ? batch_ : 1;
   call_.unfinished = static_cast<uint32_t>(queue_.size());
   call_.requests_pause = asks_for_pause;
+  call_.trains = pass_.trains;
   call_.may_stop = pass_.may_stop;
   call_.reports_to_backup = pass_.one_at_a_time;
   call_.done.clear();

@@ -46,6 +46,7 @@ class BlockClient {
     bool batches = true;  // may ask for several blocks at once if they are short
     // A block begins only when no failure can cause the previous one to be repeated.
     bool one_at_a_time = false;
+    bool trains = true;
     bool may_stop = true;
   };
 

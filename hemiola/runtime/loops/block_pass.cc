@@ -80,6 +80,7 @@ void BlockPass::open_client(WorkerGeneration& generation) {
                           .always_requests_ahead = evaluates || rotates,
                           .batches = !evaluates && !uses_stamps(),
                           .one_at_a_time = uses_stamps(),
+                          .trains = !evaluates,
                           .may_stop = may_stop()},
                          finished_);
   opened_at_ = generation.job_seconds();

@@ -125,6 +125,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
   cluster.link_to(link_for_cluster());
   cluster.admit_only_on_request();
+  if (declared().exact_steps()) cluster.expect_steps();
   // Only a job without backups has agreed that a failure may set rows back.
   cluster.set_needs_every_update(declared().has_stamps() || declared().replication_factor() > 1);
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
@@ -152,7 +153,34 @@ NodeLink Node::link_for_cluster() {
   return {.lacks_model = [this] { return state_->lacks_model(); },
           .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
           .workers = sample_workers,
-          .on_end = [this](const JobOver& over) { prepare_saving_alone(over); }};
+          .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },
+          .nodes_for_tables = [this] { return nodes_for_tables(); },
+          .on_standings = [this](auto standings) { publish(standings); }};
+}
+
+// The tables may take half of the nodes' room. The leader's share stands for the others'.
+uint32_t Node::nodes_for_tables() {
+  if (!memory_ || !state_->generation() || declared().averages_tables()) return 0;
+  const TableSet& tables = state_->generation()->tables;
+  const uint64_t bytes = tables.memory().owned_bytes * tables.place().nodes;
+  const uint64_t half_room = std::max<uint64_t>(memory_->room() / 2, 1);
+  if (bytes <= half_room) return 0;
+  return static_cast<uint32_t>(
+      std::min<uint64_t>(bytes * declared().replication_factor() / half_room + 1, UINT32_MAX));
+}
+
+void Node::publish(const std::vector<standbys::Standing>& standings) {
+  std::vector<record::MachineFacts> facts;
+  for (const auto& [machine, verdict, share, text, is_news] : standings) {
+    const bool takes_part = verdict.outcome == standbys::Verdict::Outcome::takes_part;
+    const bool has_problem = verdict.cause != standbys::Verdict::Cause::none;
+    facts.push_back({machine, takes_part, share, verdict.step_with, verdict.step_without,
+                     verdict.is_measured, has_problem ? text : ""});
+    if (!is_news) continue;
+    setup_.events->emit(MachineJudged{machine, takes_part, name_of(verdict.cause),
+                                      verdict.step_with, verdict.step_without, text});
+  }
+  if (recorder_) recorder_->set_machines(std::move(facts));
 }
 
 void Node::prepare_saving_alone(const JobOver& over) {
@@ -269,7 +297,8 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   cluster.defer_departures(false);
   state_->renew(core, membership, storage,
                 {[&cluster] { return cluster.is_shutting_down(); },
-                 [&cluster](bool defers) { cluster.defer_departures(defers); }});
+                 [&cluster](bool defers) { cluster.defer_departures(defers); },
+                 [&cluster](const StepSample& step, Instant now) { cluster.on_step(step, now); }});
   cluster.record_conclusion(state_->concluded());
   if (NodeGeneration* generation = state_->generation()) {
     generation->cluster_wants_pause = &cluster.wants_pause();

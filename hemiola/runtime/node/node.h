@@ -90,6 +90,8 @@ class Node {
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
   NodeLink link_for_cluster();
+  uint32_t nodes_for_tables();
+  void publish(const std::vector<standbys::Standing>& standings);
   void prepare_saving_alone(const JobOver& over);
   void watch_memory();
   void enter_folder();

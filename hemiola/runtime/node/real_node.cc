@@ -174,6 +174,7 @@ void RealNode::connect() {
   cluster.address = place_.address;
   cluster.rendezvous = place_.rendezvous;
   cluster.domain = failure_domain_of(place_);
+  cluster.is_launchers = place_.is_launchers;
   cluster.job_summary = shared_settings_text(config);
   cluster.replacement_time = kShortestReplacementTime;
   cluster.loads_data_first = true;
@@ -189,6 +190,9 @@ void RealNode::connect() {
   };
   cluster_->before_exit = [this](const JobOver& over) {
     if (supervisor_) supervisor_->report(over);
+  };
+  cluster_->on_standby = [this](const std::string& reason) {
+    if (supervisor_) supervisor_->report_standby(reason);
   };
   core->add(StateMachineId::cluster, std::move(watched));
   core->add(StateMachineId::files,

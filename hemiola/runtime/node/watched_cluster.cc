@@ -69,7 +69,9 @@ void WatchedCluster::sample_waits(Instant now) {
   last_mean_ = mean, last_sample_ = now;
   set_waited(counted_);
   if (!reports_stragglers) return;
-  if (const auto line = stragglers_.observe(waited(), now)) events_.text(*line + "\n");
+  // In steps, the node that waits least is only the one with the most work.
+  const auto line = sync_method.has_exact_steps ? std::nullopt : stragglers_.observe(waited(), now);
+  if (line) events_.text(*line + "\n");
   if (const auto share = communication_.observe(waited(), now)) {
     events_.emit(advise_on_communication(*share, sync_method));
   }

@@ -43,8 +43,10 @@ class WatchedCluster final : public ClusterStateMachine {
   // The floats that a new node has to receive.
   uint64_t state_values = 0;
   std::function<void(const JobOver&)> before_exit;  // of a process whose program hangs
+  std::function<void(const std::string& reason)> on_standby;
 
  private:
+  void report_standby(const std::string& reason) override { on_standby(reason); }
   void report_stall(const std::string& line, Outbox& out) override;
   void abandon_program(const JobOver& over) override;
   void note_members(const Event& event);

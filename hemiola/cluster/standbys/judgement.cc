@@ -1,0 +1,332 @@
+#include "hemiola/cluster/standbys/judgement.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+
+namespace hemiola::standbys {
+namespace {
+
+using Role = Machine::Role;
+using Outcome = Verdict::Outcome;
+using Cause = Verdict::Cause;
+// Indices of machines, in ascending order.
+using Set = std::vector<size_t>;
+using StepOf = std::function<double(const Set&)>;
+
+// A change that has not been tried must promise to shorten a step by this factor.
+constexpr double kClearGain = 1.1;
+// A trial ends after the fewest samples if they agree, and otherwise after the most.
+constexpr size_t kFewestSamples = 3, kMostSamples = 15;
+constexpr double kNoise = 1.05;
+// Beyond those for its micro-batches, which are part of a node's speed.
+constexpr double kRoundTripsPerStep = 2;
+
+double median(std::vector<double> values) {
+  std::ranges::sort(values);
+  return values[values.size() / 2];
+}
+
+bool contains(const Set& set, size_t machine) { return std::ranges::binary_search(set, machine); }
+
+Set without(Set set, size_t machine) {
+  std::erase(set, machine);
+  return set;
+}
+
+Set with(Set set, size_t machine) {
+  set.insert(std::ranges::upper_bound(set, machine), machine);
+  return set;
+}
+
+double speed_of(const Machine& machine) {
+  double speed = 0;
+  for (const NodeSpeed& node : machine.speeds)
+    speed += node.micro_batch_seconds > 0 ? 1 / node.micro_batch_seconds : 0;
+  return speed;
+}
+
+double update_of(const Machine& machine) {
+  double longest = 0;
+  for (const NodeSpeed& node : machine.speeds) longest = std::max(longest, node.update_seconds);
+  return longest;
+}
+
+bool is_idle(const Machine& machine) {
+  const auto has_worked = [](const NodeSpeed& node) { return node.micro_batches > 0; };
+  return !machine.speeds.empty() && std::ranges::none_of(machine.speeds, has_worked);
+}
+
+class Judge {
+ public:
+  explicit Judge(const Fleet& fleet) : fleet_(fleet), verdicts_(fleet.machines.size()) {
+    for (size_t m = 0; m < fleet.machines.size() && machine(m).role != Role::standby; ++m)
+      present_.push_back(m);
+    unexplained_ = std::max(fleet.step - model(present_), 0.0);
+  }
+
+  std::vector<Verdict> verdicts() && {
+    const bool has_trial =
+        std::ranges::any_of(present_, [&](size_t m) { return machine(m).role == Role::on_trial; });
+    if (has_trial && fleet_.step > 0) judge_trial();
+    const bool is_settled = !has_trial && fleet_.step > 0 && judge_members();
+    judge_standbys(is_settled && !fleet_.is_overdue);
+    return std::move(verdicts_);
+  }
+
+ private:
+  const Machine& machine(size_t m) const { return fleet_.machines[m]; }
+
+  bool is_exact() const { return fleet_.work.kind == StepWork::Kind::exact; }
+  bool is_pass() const { return fleet_.work.kind == StepWork::Kind::pass; }
+
+  uint32_t nodes_in(const Set& set) const {
+    uint32_t nodes = 0;
+    for (const size_t m : set) nodes += machine(m).nodes;
+    return nodes;
+  }
+
+  // ---- The model. It takes whatever it does not know to be infinitely fast.
+
+  // The micro-batches flow to the nodes as these become ready, and the step needs all of them.
+  double computing(const Set& set) const {
+    double speed = 0, work = fleet_.work.micro_batches, latest = 0, soonest = INFINITY;
+    bool is_known = true;
+    for (const size_t m : set) {
+      is_known = is_known && !machine(m).speeds.empty();
+      for (const auto& [each, update, done] : machine(m).speeds) {
+        latest = std::max(latest, update);
+        if (each == 0) continue;
+        speed += 1 / each;
+        work += update / each;
+        soonest = std::min(soonest, update + each);
+      }
+    }
+    if (!is_known || is_pass()) return latest;
+    return speed == 0 ? INFINITY : std::max({work / speed, latest, is_exact() ? soonest : 0});
+  }
+
+  struct LinkTime {
+    double bandwidth = 0, latency = 0;
+    double total() const { return bandwidth + latency; }
+  };
+  // Of machine `m` in a step of `set`.
+  LinkTime link_time(const Set& set, size_t m) const {
+    const auto& link = set[0] == 0 ? machine(m).link : machine(m).link_to_second;
+    if (m == set[0] || !link) return {};
+    const auto count = static_cast<double>(set.size());
+    const StepWork& work = fleet_.work;
+    return {work.bytes * (count - 1) / count / link->bytes_per_second,
+            work.overlaps ? 0 : kRoundTripsPerStep * link->round_trip / work.steps_per_round};
+  }
+
+  double model(const Set& set) const {
+    if (set.empty() || (set[0] > 1 && set.size() > 1))
+      return INFINITY;  // nothing says how they are linked
+    double sending = 0;
+    for (const size_t m : set) sending = std::max(sending, link_time(set, m).total());
+    return fleet_.work.overlaps ? std::max(computing(set), sending) : computing(set) + sending;
+  }
+
+  // For a part of the present machines. What the model cannot explain is assumed to stay, and what
+  // was measured before the others joined outweighs the model.
+  double estimate(const Set& set) const {
+    double before = INFINITY;
+    for (const size_t m : present_) {
+      if (!contains(set, m)) before = std::min(before, machine(m).step_without);
+    }
+    if (is_pass() && before > 0) return before;
+    return std::max(model(set) + unexplained_, std::isinf(before) ? 0 : before);
+  }
+
+  // ---- The search for a better set
+
+  // Leaves out the machines that are worst in one respect, for as long as that helps. Removing one
+  // at a time would not do, because each of two slow links hides the cost of the other.
+  Set shrink(Set best, const std::function<bool(size_t)>& may_go, uint32_t min_nodes,
+             const StepOf& step_of) const {
+    const std::function<double(size_t)> costs[] = {
+        [&](size_t m) { return link_time(best, m).total(); },
+        [&](size_t m) { return update_of(machine(m)); },
+        [&](size_t m) { return -speed_of(machine(m)); }};
+    for (Set start; start != best;) {
+      start = best;
+      double shortest = step_of(best);
+      for (const auto& cost : costs) {
+        Set order(start.begin() + 1, start.end()), rest = start;
+        std::erase_if(order, std::not_fn(may_go));
+        std::ranges::stable_sort(order, std::greater(), cost);
+        for (const size_t m : order) {
+          if (nodes_in(rest) - machine(m).nodes < min_nodes) continue;
+          std::erase(rest, m);
+          if (const double step = step_of(rest); step < shortest) best = rest, shortest = step;
+        }
+      }
+    }
+    return best;
+  }
+
+  Set best_members(bool obeys_overrides, const StepOf& step_of) const {
+    const auto may_go = [&](size_t m) {
+      return !obeys_overrides || machine(m).override == Override::none;
+    };
+    const uint32_t min_nodes = obeys_overrides ? fleet_.min_nodes : 1;
+    const Set best = shrink(present_, may_go, min_nodes, step_of), others = without(present_, 0);
+    if (!may_go(0) || nodes_in(others) < min_nodes) return best;
+    const Set without_leader = shrink(others, may_go, min_nodes, step_of);
+    return step_of(without_leader) * kNoise < step_of(best) ? without_leader : best;
+  }
+
+  // Why machine `m` does not help the `others`.
+  Cause cause_of(size_t m, const Set& others) const {
+    if (is_pass()) return Cause::no_gain;
+    const Set all = with(others, m);
+    // A link belongs to the junior of its two ends.
+    const LinkTime link = link_time(all, m == all[0] && all.size() > 1 ? all[1] : m);
+    const Cause of_link = link.bandwidth >= link.latency ? Cause::bandwidth : Cause::latency;
+    if (machine(m).speeds.empty() || link.total() >= computing(others)) return of_link;
+    if (is_exact() && fleet_.work.micro_batches <= nodes_in(others))
+      return Cause::few_micro_batches;
+    if (update_of(machine(m)) >= computing(others)) return Cause::slow_update;
+    if (is_idle(machine(m))) return Cause::slow_compute;
+    return 2 * link.total() >= computing(others) - computing(all) ? of_link : Cause::no_gain;
+  }
+
+  // ---- The verdicts
+
+  // It stays all the same if the job cannot do without it. `staying` loses it otherwise.
+  void reject(size_t m, const Set& better, Set& staying, Verdict verdict) {
+    verdict.cause = cause_of(m, better);
+    verdict.override = machine(m).override;
+    if (verdict.override == Override::none && nodes_in(without(staying, m)) < fleet_.min_nodes)
+      verdict.override = fleet_.reason_for_min_nodes;
+    verdict.outcome = verdict.override == Override::none ? Outcome::waits : Outcome::takes_part;
+    if (verdict.outcome == Outcome::waits) std::erase(staying, m);
+    verdicts_[m] = verdict;
+  }
+
+  // Machines that have come together are judged together, once the useless ones have gone.
+  void judge_trial() {
+    const double before = machine(present_.back()).step_without;
+    if (fleet_.is_overdue ? fleet_.step < 2 * before : fleet_.steps.size() < kFewestSamples) return;
+    const auto is_on_trial = [&](size_t m) { return machine(m).role == Role::on_trial; };
+    Set members = present_, staying = present_;
+    std::erase_if(members, is_on_trial);
+    const double after = fleet_.is_overdue ? fleet_.step : median(fleet_.steps);
+
+    const auto may_go = [&](size_t m) {
+      return is_on_trial(m) && machine(m).override == Override::none;
+    };
+    Set better =
+        shrink(present_, may_go, fleet_.min_nodes, [&](const Set& set) { return model(set); });
+    if (model(better) + unexplained_ > std::min(fleet_.step, before) / kNoise) better = present_;
+    std::erase_if(better, [&](size_t m) { return may_go(m) && is_idle(machine(m)); });
+    if (better.size() > members.size() && better != present_ &&
+        nodes_in(better) >= fleet_.min_nodes) {
+      for (const size_t m : present_) {
+        if (!contains(better, m))
+          reject(m, better, staying,
+                 {.step_with = after, .step_without = model(better) + unexplained_});
+      }
+      return;
+    }
+
+    // With too few micro-batches a newcomer only takes another node's work.
+    const bool replaces = is_exact() && fleet_.work.micro_batches <= nodes_in(members);
+    const double goal = replaces ? before / kNoise : before;
+    const auto is_useless = [&](size_t m) { return !is_on_trial(m) || is_idle(machine(m)); };
+    const bool is_clear = fleet_.is_overdue || fleet_.steps.size() >= kMostSamples ||
+                          std::ranges::max(fleet_.steps) < goal ||
+                          std::ranges::min(fleet_.steps) > goal * (replaces ? 1 : kNoise);
+    const bool are_idle = std::ranges::all_of(present_, is_useless);
+    if (!is_clear && !are_idle) return;
+    for (size_t m = members.size(); m < present_.size() && (are_idle || after >= goal); ++m) {
+      if (!machine(m).link) return void(verdicts_[m] = {Outcome::needs_link});  // for the cause
+    }
+    for (size_t m = present_.size(); m-- > members.size();) {
+      verdicts_[m] = {Outcome::takes_part, Cause::none, Override::none, after, before, true};
+      if (are_idle || after >= goal) reject(m, members, staying, verdicts_[m]);
+    }
+  }
+
+  // Returns true if they all stay.
+  bool judge_members() {
+    for (const size_t m : present_) {
+      const Set others = without(present_, m);
+      // One machine sends nothing, so the model has less to miss.
+      const double alone = is_pass() ? 0 : others.size() == 1 ? model(others) : estimate(others);
+      const double before = machine(m).step_without;
+      verdicts_[m] = {.outcome = Outcome::takes_part,
+                      .step_with = fleet_.step,
+                      .step_without = before > 0          ? before
+                                      : std::isinf(alone) ? 0
+                                                          : alone,
+                      .is_measured = before > 0};
+    }
+    // The links matter only if some machines could be faster with perfect ones.
+    const StepOf at_best = [&](const Set& set) {
+      return set == present_ ? fleet_.step : is_pass() ? estimate(set) : computing(set);
+    };
+    if (at_best(best_members(false, at_best)) * kClearGain > fleet_.step) return true;
+    for (const size_t m : is_pass() ? Set() : present_) {
+      if (m > 0 && !machine(m).link) return verdicts_[m] = {Outcome::needs_link}, false;
+      if (m > 1 && !machine(m).link_to_second)
+        return verdicts_[m] = {Outcome::needs_link_to_second}, false;
+    }
+    const StepOf step_of = [&](const Set& set) {
+      return set == present_ ? fleet_.step : estimate(set);
+    };
+    for (const bool obeys_overrides : {true, false}) {
+      const Set best = best_members(obeys_overrides, step_of);
+      if (step_of(best) * kClearGain > fleet_.step) continue;
+      for (const size_t m : present_) {
+        if (contains(best, m)) continue;
+        const Override held = machine(m).override == Override::none ? fleet_.reason_for_min_nodes
+                                                                    : machine(m).override;
+        verdicts_[m] = {obeys_overrides ? Outcome::waits : Outcome::takes_part, cause_of(m, best),
+                        obeys_overrides ? Override::none : held, fleet_.step, step_of(best)};
+      }
+      return !obeys_overrides;
+    }
+    return true;
+  }
+
+  void judge_standbys(bool may_try) {
+    Set standbys;
+    for (size_t m = present_.size(); m < fleet_.machines.size(); ++m) standbys.push_back(m);
+    std::ranges::stable_sort(standbys, std::greater(), [&](size_t m) {
+      return machine(m).link ? machine(m).link->bytes_per_second : INFINITY;
+    });
+    uint32_t nodes = nodes_in(present_);
+    for (const size_t m : standbys) {
+      const Machine& standby = machine(m);
+      if (standby.override != Override::none || nodes < fleet_.min_nodes) {
+        nodes += standby.nodes;
+        verdicts_[m] = {.outcome = Outcome::takes_part,
+                        .override = standby.override == Override::none ? fleet_.reason_for_min_nodes
+                                                                       : standby.override};
+      } else if (may_try && !standby.link) {
+        verdicts_[m] = {Outcome::needs_link};
+      } else if (may_try) {
+        // One that has been tried returns only if the job has become slower than it was with it.
+        const double step = std::max(model(with(present_, m)), standby.step_with);
+        const bool may_help =
+            standby.step_with > 0 ? step * kClearGain < fleet_.step : step < median(fleet_.steps);
+        verdicts_[m] = {may_help ? Outcome::takes_part : Outcome::waits,
+                        may_help ? Cause::none : cause_of(m, present_), Override::none, step,
+                        median(fleet_.steps)};
+      }
+    }
+  }
+
+  const Fleet& fleet_;
+  Set present_;
+  double unexplained_ = 0;
+  std::vector<Verdict> verdicts_;
+};
+
+}  // namespace
+
+std::vector<Verdict> judge(const Fleet& fleet) { return Judge(fleet).verdicts(); }
+
+}  // namespace hemiola::standbys

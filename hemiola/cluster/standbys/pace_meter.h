@@ -1,0 +1,45 @@
+// Measures how long the job's steps take under one membership. Short steps, and those of one round
+// of an averaging scheme, are combined into one sample.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "hemiola/core/step_sample.h"
+#include "hemiola/core/types.h"
+
+namespace hemiola::standbys {
+
+// The mean of some consecutive steps.
+struct Pace {
+  StepWork work;
+  std::vector<NodeSpeed> nodes;  // by rank
+  double seconds = 0;
+  uint32_t steps = 0;  // 0: it describes a step that is overdue, and `seconds` is a lower bound
+};
+
+class PaceMeter {
+ public:
+  void on_step(const StepSample& step, Instant now);
+
+  // The seconds of a step in the latest samples. Empty until they cover three steps.
+  std::vector<double> samples() const;
+  // The step that is overdue, or else the fastest of the last three samples, because an evaluation
+  // or a hiccup only ever makes one slower.
+  std::optional<Pace> pace(Instant now) const;
+  // Whether a step has just begun, so that a probe is unlikely to compete with its all-reduce.
+  bool is_early_in_step(Duration tolerance, Instant now) const;
+
+ private:
+  std::deque<Pace> samples_;
+  std::optional<StepSample> latest_;
+  Instant latest_at_;
+  // The sample in progress, as sums. It has not begun while the steps are warming up.
+  Pace open_;
+  double open_steps_ = 0;  // with StepSample::fraction
+  std::optional<Instant> open_since_;
+  Instant last_step_ended_;
+};
+
+}  // namespace hemiola::standbys

@@ -1,0 +1,305 @@
+#include "hemiola/cluster/standbys/standbys.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "hemiola/cluster/log_text.h"
+#include "hemiola/cluster/standbys/link_probe.h"
+
+namespace hemiola::standbys {
+namespace {
+
+using Role = Machine::Role;
+using Outcome = Verdict::Outcome;
+
+constexpr Duration kPersistence = seconds(30), kLongestGap = seconds(120);
+// A standby is reviewed after this time, times 4 for each dismissal, and at the earliest after its
+// last trial has been earned back 100 times.
+constexpr double kReviewSeconds = 60, kCostFactor = 100;
+// A probe may cost the job a second.
+constexpr Duration kBetweenReviews = seconds(100);
+constexpr uint32_t kMostCountedDismissals = 4;
+// The members' links are measured again if the step has changed by this factor.
+constexpr double kChangedStep = 1.25;
+
+// An address begins with its machine's name.
+std::string machine_in(const std::string& address) { return address.substr(0, address.rfind('/')); }
+
+Instant review_after(uint32_t dismissals, double cost, Instant now) {
+  const double backoff = kReviewSeconds * std::pow(4, std::min(dismissals, kMostCountedDismissals));
+  return now + seconds(std::max(backoff, kCostFactor * cost));
+}
+
+bool is_new_problem(const Verdict& verdict, const Verdict& earlier) {
+  return verdict.cause != Verdict::Cause::none &&
+         (verdict.outcome != earlier.outcome || earlier.cause == Verdict::Cause::none);
+}
+
+void forget_measurements(Machine& machine) {
+  machine.speeds.clear();
+  machine.link = machine.link_to_second = std::nullopt;
+  machine.step_with = 0;
+}
+
+}  // namespace
+
+void Standbys::on_membership_changed(Instant now) {
+  std::vector<MachineId> present;
+  for (const Member& member : membership_.members) {
+    if (std::ranges::count(present, member.domain.machine) == 0)
+      present.push_back(member.domain.machine);
+  }
+  const std::vector<MachineId> earlier = std::exchange(present_, present);
+  std::vector<double> steps = std::exchange(meter_, {}).samples();
+  std::ranges::sort(steps);
+  probe_.reset();
+  if (present == earlier) return;
+
+  // A trial compares two sets of machines, so it is void if another member goes.
+  bool is_comparable = !earlier.empty(), has_trial = false;
+  for (const MachineId id : earlier) {
+    Machine& machine = records_[id].machine;
+    const bool stays = std::ranges::count(present, id) > 0;
+    is_comparable = is_comparable && (stays || machine.role == Role::on_trial);
+    has_trial = has_trial || (stays && machine.role == Role::on_trial);
+    if (!stays) machine.role = Role::standby;
+  }
+  double before = steps.empty() ? 0 : steps[steps.size() / 2];
+  const bool has_new_leader = earlier.empty() || earlier[0] != present[0];
+  for (auto& [id, record] : records_) {
+    if (has_trial && record.machine.role == Role::on_trial) before = record.machine.step_without;
+    if (has_new_leader) record.machine.link.reset();
+    record.machine.link_to_second.reset();
+    record.is_invited = false;
+    record.reversed_since.reset();
+  }
+  for (const MachineId id : present) {
+    Record& record = records_[id];
+    Machine& machine = record.machine;
+    if (machine.role == Role::standby) {
+      record.admitted_at = now;
+      record.steps_at_admission = steps_;
+      record.standing = {};
+    }
+    const bool is_on_trial = machine.role != Role::member && is_comparable && before > 0;
+    machine.role = is_on_trial ? Role::on_trial : Role::member;
+    machine.step_without = is_on_trial ? before : 0;
+  }
+}
+
+void Standbys::on_step(const StepSample& step, Instant now) {
+  meter_.on_step(step, now);
+  steps_ += step.has_ended ? step.fraction : 0;
+  last_step_at_ = now;
+  if (std::exchange(kind_, step.work.kind) == kind_) return;
+  for (auto& [id, record] : records_) {  // the warm start is over
+    Machine& machine = record.machine;
+    forget_measurements(machine);
+    machine.step_without = 0;
+    if (machine.role == Role::on_trial) machine.role = Role::member;
+  }
+}
+
+void Standbys::on_link_measured(NodeId from, const LinkMeasured& measured, Instant now) {
+  if (!probe_ || probe_->from != from || probe_->to != measured.peer) return;
+  const Probe probe = *std::exchange(probe_, std::nullopt);
+  Record& record = records_[probe.machine];
+  (probe.is_from_second ? record.machine.link_to_second : record.machine.link) =
+      Link{measured.round_trip, measured.bytes_per_second};
+  if (record.machine.role == Role::standby)
+    record.review_at = std::max(record.review_at, review_after(record.dismissals, 0, now));
+}
+
+void Standbys::on_join(NodeId node, const Join& join, Outbox& out) const {
+  const auto found = records_.find(join.domain.machine);
+  if (found == records_.end() || found->second.standing.verdict.outcome != Outcome::waits) return;
+  out.send(node, Kind::standby, Standby{found->second.standing.text}.encode());
+}
+
+bool Standbys::admits(const Join& join) const {
+  if (!(options_.has_steps || is_judging_) || options_.admits_all || join.is_launchers) return true;
+  const auto found = records_.find(join.domain.machine);
+  if (found == records_.end()) return false;
+  const Record& record = found->second;
+  return record.is_invited || (record.machine.role != Role::standby &&
+                               record.standing.verdict.outcome != Outcome::waits);
+}
+
+Standbys::Record& Standbys::note(NodeId node, const Member& member) {
+  Record& record = records_[member.domain.machine];
+  record.nodes.push_back(node);
+  record.machine.name = machine_in(member.address);
+  record.machine.override = options_.admits_all   ? Override::setting
+                            : member.is_launchers ? Override::launcher
+                                                  : Override::none;
+  return record;
+}
+
+std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Join>& joining,
+                                                       const std::set<NodeId>& leaving) {
+  for (auto& [id, record] : records_) {
+    record.nodes.clear();
+    record.machine.nodes = 0;
+  }
+  for (const Member& member : membership_.members)
+    note(member.node, member).machine.nodes += !leaving.contains(member.node);
+  std::vector<MachineId> ids = present_;
+  for (const auto& [node, join] : joining) {
+    if (join.is_loading_data || records_[join.domain.machine].machine.role != Role::standby)
+      continue;
+    Machine& machine = note(node, join.as_member()).machine;
+    if (++machine.nodes == 1) ids.push_back(join.domain.machine);
+    // It was judged before all of its nodes had started.
+    if (!machine.speeds.empty() && machine.nodes > machine.speeds.size())
+      forget_measurements(machine);
+  }
+  // Containers and rented machines often share a name.
+  std::map<std::string, size_t> uses;
+  for (const MachineId id : ids) ++uses[records_[id].machine.name];
+  for (const MachineId id : ids) {
+    Record& record = records_[id];
+    if (uses[record.machine.name] > 1)
+      record.machine.name += " (" + hemiola::name_of(record.nodes[0]) + ")";
+  }
+  return ids;
+}
+
+void Standbys::take_measurements(const Pace& pace, Instant now) {
+  const bool has_changed = std::max(pace.seconds, step_of_links_) >
+                           kChangedStep * std::min(pace.seconds, step_of_links_);
+  const bool forgets_links =
+      has_changed && (step_of_links_ == 0 || (now - links_since_).seconds() >= kReviewSeconds);
+  if (forgets_links) links_since_ = now, step_of_links_ = pace.seconds;
+  Record* reviewed = nullptr;
+  for (auto& [id, record] : records_) {
+    Machine& machine = record.machine;
+    if (machine.role != Role::standby) machine.speeds.clear();
+    if (machine.role == Role::member && forgets_links)
+      machine.link = machine.link_to_second = std::nullopt;
+    const bool is_due = machine.role == Role::standby && machine.link && now >= record.review_at;
+    if (is_due && (!reviewed || record.review_at < reviewed->review_at)) reviewed = &record;
+  }
+  if (reviewed && now >= next_review_at_) {
+    forget_measurements(reviewed->machine);
+    next_review_at_ = now + kBetweenReviews;
+  }
+  for (size_t rank = 0; rank < membership_.nodes(); ++rank)
+    records_[membership_.members[rank].domain.machine].machine.speeds.push_back(
+        pace.nodes.at(rank));
+}
+
+void Standbys::begin_probe(const std::vector<MachineId>& ids, size_t machine, bool is_from_second,
+                           Instant now, Outbox& out) {
+  probe_ = {ids[machine], is_from_second, records_[ids[is_from_second ? 1 : 0]].nodes[0],
+            records_[ids[machine]].nodes[0], now};
+  out.send(probe_->from, Kind::measure_link, LinkMeasured{probe_->to}.encode());
+}
+
+bool Standbys::is_confirmed(Record& record, const Verdict& verdict, Instant now) const {
+  const Verdict& earlier = record.standing.verdict;
+  const Role role = record.machine.role;
+  const bool reverses = role == Role::member
+                            ? is_new_problem(verdict, earlier)
+                            : role == Role::standby && earlier.outcome == Outcome::waits &&
+                                  verdict.outcome == Outcome::takes_part &&
+                                  verdict.override == Override::none;
+  if (!reverses) return record.reversed_since.reset(), true;
+  if (!record.reversed_since) record.reversed_since = now;
+  return now - *record.reversed_since >= kPersistence;
+}
+
+void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
+  const auto steps = steps_ - record.steps_at_admission;
+  const double cost = (now - record.admitted_at).seconds() - steps * verdict.step_without;
+  record.machine.step_with = verdict.step_with;
+  record.review_at =
+      review_after(++record.dismissals, record.machine.role == Role::on_trial ? cost : 0, now);
+}
+
+Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
+                                   const std::set<NodeId>& leaving, uint32_t nodes_for_tables,
+                                   Instant now, Outbox& out) {
+  // Without steps, a program need not loop over blocks at all, and nobody may wait for that.
+  is_judging_ = options_.has_steps || (last_step_at_ && now - *last_step_at_ < kLongestGap);
+  if (!is_judging_) return {};
+  const std::vector<MachineId> ids = take_census(joining, leaving);
+  if (ids.size() < 2) return {};
+  Fleet fleet{.min_nodes = std::max({options_.min_nodes, nodes_for_tables, 1u}),
+              .reason_for_min_nodes =
+                  nodes_for_tables > options_.min_nodes ? Override::memory : Override::min_nodes,
+              .steps = meter_.samples()};
+  if (const std::optional<Pace> pace = meter_.pace(now)) {
+    take_measurements(*pace, now);
+    fleet.work = pace->work;
+    fleet.step = pace->seconds;
+    fleet.is_overdue = pace->steps == 0;
+  }
+  for (const MachineId id : ids) fleet.machines.push_back(records_[id].machine);
+  const std::vector<Verdict> verdicts = judge(fleet);
+
+  if (probe_ && (now - probe_->since > LinkProbe::kPatience + LinkProbe::kPatience ||
+                 std::ranges::count(ids, probe_->machine) == 0))
+    probe_.reset();
+  const auto lacking = std::ranges::find_if(verdicts, [](const Verdict& v) {
+    return v.outcome == Outcome::needs_link || v.outcome == Outcome::needs_link_to_second;
+  });
+  if (lacking != verdicts.end() && !probe_ &&
+      (fleet.is_overdue || meter_.is_early_in_step(options_.heartbeat, now))) {
+    begin_probe(ids, static_cast<size_t>(lacking - verdicts.begin()),
+                lacking->outcome == Outcome::needs_link_to_second, now, out);
+  }
+
+  Changes changes;
+  for (size_t m = 0; m < ids.size(); ++m) {
+    Record& record = records_[ids[m]];
+    const Verdict& verdict = verdicts[m];
+    // Machines that come together are decided together.
+    const bool is_decided = verdict.override != Override::none ||
+                            (lacking == verdicts.end() && (verdict.outcome == Outcome::takes_part ||
+                                                           verdict.outcome == Outcome::waits));
+    if (is_decided && is_confirmed(record, verdict, now))
+      apply(fleet, verdicts, m, record, changes, now, out);
+    if (record.standing.verdict.outcome == Outcome::undecided) continue;
+    changes.standings.push_back(record.standing);
+    record.standing.is_news = false;
+  }
+  return changes;
+}
+
+void Standbys::apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, size_t m,
+                     Record& record, Changes& changes, Instant now, Outbox& out) {
+  const Verdict& verdict = verdicts[m];
+  Machine& machine = record.machine;
+  const bool waits = verdict.outcome == Outcome::waits;
+  if (machine.role == Role::standby) record.is_invited = !waits;
+  if (record.is_invited) return;
+
+  Standing& standing = record.standing;
+  const bool is_alone = waits && only_holder(fleet, verdicts);
+  standing.is_news = machine.role == Role::on_trial || is_new_problem(verdict, standing.verdict) ||
+                     (is_alone && !record.knows_of_single_holder);
+  if (standing.is_news) standing.text = explain(fleet, verdicts, m);
+  // A problem that was announced stays, because the model may not see what a trial has shown.
+  if (standing.is_news || standing.verdict.cause == Verdict::Cause::none)
+    standing.verdict = verdict;
+  standing.machine = machine.name;
+  standing.share = 0;
+  for (const NodeSpeed& node : machine.speeds)
+    standing.share += waits ? 0 : node.micro_batches / fleet.work.micro_batches;
+
+  if (!waits) {
+    machine.role = Role::member;
+    return;
+  }
+  if (standing.is_news) {
+    record.knows_of_single_holder = is_alone;
+    for (const NodeId node : record.nodes)
+      out.send(node, Kind::standby, Standby{standing.text}.encode());
+  }
+  if (machine.role == Role::standby) return;
+  dismiss(record, verdict, now);
+  changes.dismissed.insert(changes.dismissed.end(), record.nodes.begin(), record.nodes.end());
+}
+
+}  // namespace hemiola::standbys

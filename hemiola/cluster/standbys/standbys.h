@@ -1,0 +1,108 @@
+// The leader's memory of the job's machines. It collects what judge() needs, and acts on the
+// verdicts. A standby is a process whose request to join is not granted yet. A member that becomes
+// one leaves the job, and its launcher starts it again.
+//
+// Machines must not come and go with the noise. A verdict that reverses an earlier one therefore
+// has to hold for some time, and the measurements of a standby are forgotten, so that it gets
+// another chance, at intervals that grow with each dismissal.
+//
+// A new leader knows nothing of this, and measures again.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/cluster/messages.h"
+#include "hemiola/cluster/options.h"
+#include "hemiola/cluster/standbys/judgement.h"
+#include "hemiola/cluster/standbys/pace_meter.h"
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola::standbys {
+
+// The latest decision about a machine.
+struct Standing {
+  std::string machine;
+  Verdict verdict;
+  double share = 0;  // of the latest micro-batches
+  std::string text = {};
+  bool is_news = false;  // `text` has not been announced yet
+};
+
+class Standbys {
+ public:
+  // Both arguments must outlive this. `membership` is always the coordinator's current one.
+  Standbys(const ClusterOptions& options, const Membership& membership)
+      : options_(options), membership_(membership) {}
+
+  void on_membership_changed(Instant now);
+  void on_step(const StepSample& step, Instant now);
+  void on_link_measured(NodeId from, const LinkMeasured& measured, Instant now);
+  // Tells a new process if its machine is known to wait.
+  void on_join(NodeId node, const Join& join, Outbox& out) const;
+
+  // Whether the node may join at the next boundary.
+  bool admits(const Join& join) const;
+
+  struct Changes {
+    std::vector<NodeId> dismissed;    // members that must leave
+    std::vector<Standing> standings;  // of all machines, or of none if nothing was judged
+  };
+  // Call it with each heartbeat while the workers run and the membership may change. `leaving` are
+  // the members that have asked to leave. The tables need the memory of `nodes_for_tables`.
+  Changes update(const std::map<NodeId, Join>& joining, const std::set<NodeId>& leaving,
+                 uint32_t nodes_for_tables, Instant now, Outbox& out);
+
+ private:
+  using MachineId = uint64_t;  // FailureDomain::machine
+  struct Record {
+    Machine machine;
+    std::vector<NodeId> nodes = {};  // its members, or else those that wait
+    bool is_invited = false;
+    Standing standing = {};
+    bool knows_of_single_holder = false;  // its text says that only one machine has the model
+    std::optional<Instant> reversed_since = {};  // the verdict has contradicted `standing`
+    Instant admitted_at = {}, review_at = {};
+    double steps_at_admission = 0;
+    uint32_t dismissals = 0;
+  };
+  struct Probe {
+    MachineId machine = 0;
+    bool is_from_second = false;
+    NodeId from, to;
+    Instant since;
+  };
+
+  // The machines that are there, in the order of Fleet::machines.
+  std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
+                                     const std::set<NodeId>& leaving);
+  Record& note(NodeId node, const Member& member);
+  void take_measurements(const Pace& pace, Instant now);
+  void begin_probe(const std::vector<MachineId>& ids, size_t machine, bool is_from_second,
+                   Instant now, Outbox& out);
+  // Returns true if the verdict takes effect now.
+  bool is_confirmed(Record& record, const Verdict& verdict, Instant now) const;
+  void apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, size_t machine,
+             Record& record, Changes& changes, Instant now, Outbox& out);
+  void dismiss(Record& record, const Verdict& verdict, Instant now);
+
+  const ClusterOptions& options_;
+  const Membership& membership_;
+  std::map<MachineId, Record> records_;
+  std::vector<MachineId> present_;  // in order of seniority
+  PaceMeter meter_;
+  double steps_ = 0;  // under all memberships
+  StepWork::Kind kind_{};
+  std::optional<Instant> last_step_at_;
+  bool is_judging_ = false;
+  std::optional<Probe> probe_;
+  Instant next_review_at_;  // of any standby
+  // When the members' links were last forgotten, and what a step took then.
+  Instant links_since_;
+  double step_of_links_ = 0;
+};
+
+}  // namespace hemiola::standbys

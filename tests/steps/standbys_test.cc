@@ -1,0 +1,342 @@
+// Adding a machine must not slow the job, and one that helps must take part. The oracle is the time
+// of the simulated steps, beside that of the same fleet with the machine forced in.
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+
+#include <cmath>
+
+#include "hemiola/core/random.h"
+#include "tests/steps/unequal_fleet.h"
+#include "tests/support/seeds.h"
+
+namespace hemiola::test {
+namespace {
+
+constexpr const char* kAdmitAll = "cluster.admit=all";
+const FleetMachine kNear = {}, kNewNear = {.comes_later = true};
+const FleetMachine kNewHome = {
+    .up = 2 * kMegabit, .down = 10 * kMegabit, .latency = milliseconds(20), .comes_later = true};
+
+FleetJob random_job(uint64_t seed) {
+  Random random(seed);
+  const auto between = [&](double low, double high) {
+    return low * std::pow(high / low, random.uniform(0, 1));
+  };
+  FleetJob job{.values = static_cast<size_t>(between(2'000, 150'000)),
+               .micro_batches = static_cast<uint32_t>(between(1, 48)),
+               .noise = random.uniform(0, 0.2),
+               .seed = seed};
+  job.micro_batch_seconds = between(0.1, 3) / job.micro_batches;
+  for (uint64_t left = 2 + random.below(4); left > 0; --left) {
+    const double down = between(10, 10'000) * kMegabit;
+    job.machines.push_back({.speed = between(1 / std::sqrt(50), std::sqrt(50)),
+                            .up = std::max(down / between(1, 5), 10 * kMegabit),
+                            .down = down,
+                            .latency = seconds(between(20e-6, 0.05)),  // a round trip has four
+                            .nodes = random.chance(0.2) ? 2u : 1u,
+                            .is_launchers = job.machines.empty() && random.chance(0.5),
+                            .comes_later = left == 1});
+  }
+  return job;
+}
+
+enum class Admission : uint8_t { judged, everybody, nobody };
+
+struct Tally {
+  int helpful = 0, harmful = 0;
+};
+
+// Returns a description of the violation, or an empty string.
+std::string check_added_machine(uint64_t seed, Admission admission, Tally& tally) {
+  FleetJob job = random_job(seed), forced = job;
+  const size_t added = job.machines.size() - 1;
+  job.machines[added].is_launchers = admission == Admission::everybody;
+  forced.machines.clear();
+  double before = 0, after = 0, with_it = 0;
+  bool is_admitted = false;
+  std::map<uint64_t, uint64_t> hashes;
+  std::string log;
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+    fleet.settle(), fleet.settle();
+    before = fleet.measure(30, 60);
+    for (size_t m = 0; m <= added; ++m) {
+      if (m == added || fleet.takes_part(m)) forced.machines.push_back(job.machines[m]);
+    }
+    if (admission != Admission::nobody) fleet.add(added);
+    fleet.settle();
+    after = fleet.measure(30, 60);
+    is_admitted = fleet.takes_part(added);
+    hashes = fleet.hashes;
+    for (const MachineJudged& verdict : fleet.verdicts) log += "\n" + verdict.text;
+  });
+  forced.settings = {kAdmitAll};
+  forced.machines.back().comes_later = false;
+  UnequalFleet::run(forced, [&](UnequalFleet& fleet) {
+    fleet.measure(0, 10);
+    with_it = fleet.measure(30, 60);
+    for (const auto& [step, hash] : fleet.hashes)
+      EXPECT_EQ(hashes.emplace(step, hash).first->second, hash);
+  });
+  const bool helps = before / with_it >= 1.2;
+  tally.helpful += helps;
+  tally.harmful += with_it > 1.05 * before;
+  const std::string times =
+      fmt::format(": {:.3f} s before, {:.3f} s after, {:.3f} s if forced", before, after, with_it);
+  if (after > 1.05 * before) return "slowed" + times + log;
+  return helps && !is_admitted ? "left out" + times + log : "";
+}
+
+TEST(Standbys, An_added_machine_costs_at_most_5_percent_and_one_that_gains_20_takes_part) {
+  const Seeds all_seeds = seeds(6, 300);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string hint = replay(seed);
+    EXPECT_EQ(check_added_machine(seed, Admission::judged, tally), "") << hint;
+  }
+  std::printf("  %d added machines would help, and %d would harm\n", tally.helpful, tally.harmful);
+  if (all_seeds.size() < 100) return;
+  EXPECT_GT(tally.helpful, std::ssize(all_seeds) / 8);
+  EXPECT_GT(tally.harmful, std::ssize(all_seeds) / 8);
+}
+
+TEST(Standbys, The_oracle_notices_if_everybody_or_nobody_is_admitted) {
+  for (const auto& [admission, flaw] :
+       {std::pair(Admission::everybody, "slowed"), {Admission::nobody, "left out"}}) {
+    Tally tally;
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 30 && !is_caught; ++seed)
+      is_caught = check_added_machine(seed, admission, tally).starts_with(flaw);
+    EXPECT_TRUE(is_caught) << flaw;
+  }
+}
+
+TEST(Standbys, A_hopeless_link_is_refused_without_a_pause_and_a_good_one_is_told_its_gain) {
+  UnequalFleet::run({.machines = {kNear, kNewHome, kNewNear}}, [](UnequalFleet& fleet) {
+    const double before = fleet.measure(10, 5);
+    fleet.add(1);
+    fleet.measure(10, 5);
+    EXPECT_EQ(fleet.generation(), 1u);
+    EXPECT_LT(fleet.longest_step(), 1.1 * before);
+    fleet.add(2);
+    fleet.measure(10, 5);
+    const double after = fleet.measure(5, 5);
+    ASSERT_EQ(fleet.verdicts.size(), 2u);
+    EXPECT_EQ(fleet.verdicts[0].problem, "bandwidth");
+    EXPECT_NE(fleet.verdicts[0].text.find("at 2.0 Mbit/s"), std::string::npos)
+        << fleet.verdicts[0].text;
+    EXPECT_NE(fleet.verdicts[0].text.find("Only 0 holds the model"), std::string::npos);
+    EXPECT_TRUE(fleet.verdicts[1].takes_part);
+    EXPECT_NEAR(fleet.verdicts[1].step_without, before, before / 20);
+    EXPECT_NEAR(fleet.verdicts[1].step_with, after, after / 20);
+  });
+}
+
+TEST(Standbys, A_machine_without_work_is_told_so_unless_it_is_the_faster_one) {
+  for (const auto& [micro_batches, speed, problem] :
+       {std::tuple(1u, 1.0, "few_micro_batches"), {4, 0.05, "slow_compute"}, {1, 2, ""}}) {
+    const FleetJob job{.machines = {kNear, {.speed = speed, .comes_later = true}},
+                       .values = 100,
+                       .micro_batches = micro_batches};
+    UnequalFleet::run(job, [problem = std::string(problem)](UnequalFleet& fleet) {
+      fleet.add(1);
+      fleet.measure(20, 5);
+      ASSERT_EQ(fleet.verdicts.size(), 1u);
+      EXPECT_EQ(fleet.verdicts[0].problem, problem);
+      EXPECT_EQ(fleet.takes_part(1), problem.empty());
+      EXPECT_NE(fleet.verdicts[0].text.find("idle"), std::string::npos);
+    });
+  }
+}
+
+TEST(Standbys, A_member_whose_link_collapses_waits_until_it_has_recovered) {
+  for (const std::string scheme : {"", "diloco(10)"}) {
+    for (const size_t victim : {0, 1, 2}) {
+      for (const double megabits : {0.2, 0.02}) {
+        SCOPED_TRACE(fmt::format("{} machine {} at {} Mbit/s", scheme, victim, megabits));
+        const FleetJob job{
+            .machines = {kNear, kNear, kNear},
+            .scheme = scheme,
+            .settings = {scheme.empty() ? "cluster.admit=helpful" : "sync.warm_start=0"}};
+        if (!scheme.empty() && megabits > 0.1) continue;  // that is still enough
+        UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+          const double before = fleet.measure(15, 5);
+          fleet.set_bandwidth(victim, megabits * kMegabit);
+          fleet.settle();
+          for (const size_t m : {0, 1, 2}) EXPECT_EQ(fleet.takes_part(m), m != victim);
+          EXPECT_LT(fleet.measure(10, 5), 1.6 * before);
+          fleet.set_bandwidth(victim, 1000 * kMegabit);
+          fleet.measure(300, 5);
+          EXPECT_TRUE(fleet.takes_part(victim));
+        });
+      }
+    }
+  }
+}
+
+TEST(Standbys, A_standby_takes_part_when_the_loss_of_a_member_makes_it_useful) {
+  const FleetMachine modest{.up = 10 * kMegabit, .down = 10 * kMegabit, .comes_later = true};
+  UnequalFleet::run({.machines = {kNear, {.speed = 8}, modest}}, [](UnequalFleet& fleet) {
+    fleet.add(2);
+    fleet.measure(10, 5);
+    EXPECT_FALSE(fleet.takes_part(2));
+    fleet.lose(1);
+    fleet.measure(45, 5);
+    EXPECT_FALSE(fleet.verdicts.front().takes_part);
+    EXPECT_TRUE(fleet.takes_part(2));
+  });
+}
+
+TEST(Standbys, Noise_does_not_make_machines_come_and_go) {
+  for (const uint64_t seed : seeds(2, 20)) {
+    // Each of the two costs about as much as it brings.
+    const FleetMachine marginal{.speed = 0.3, .up = 7 * kMegabit, .down = 7 * kMegabit};
+    FleetJob job{.machines = {kNear, marginal, marginal},
+                 .values = 20'000,
+                 .micro_batches = 8,
+                 .micro_batch_seconds = 0.1,
+                 .noise = 0.8,
+                 .seed = seed};
+    job.machines[2].comes_later = true;
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.add(2);
+      fleet.measure(3600, 5);
+      // An hour has room for two more trials of each, and a trial takes two generations.
+      EXPECT_LE(fleet.generation(), 12u) << replay(seed);
+    });
+  }
+}
+
+TEST(Standbys, The_overrides_keep_a_harmful_machine_and_say_what_it_costs) {
+  FleetMachine slow = kNewHome, launchers = kNewHome;
+  slow.comes_later = launchers.comes_later = false;
+  launchers.is_launchers = true;
+  for (const auto& [job, reason] :
+       {std::pair(FleetJob{.machines = {kNear, slow}, .settings = {"cluster.min_nodes=2"}},
+                  "--min-nodes"),
+        {{.machines = {kNear, slow}, .settings = {kAdmitAll}}, kAdmitAll},
+        {{.machines = {launchers, kNear, kNear}}, "-n 0"}}) {
+    UnequalFleet::run(job, [&, reason = reason](UnequalFleet& fleet) {
+      fleet.settle();
+      const bool is_about_launcher = reason == std::string("-n 0");
+      EXPECT_TRUE(fleet.takes_part(0));
+      EXPECT_EQ(fleet.takes_part(1), !is_about_launcher);
+      ASSERT_FALSE(fleet.verdicts.empty());
+      EXPECT_EQ(fleet.verdicts[0].problem, "bandwidth");
+      EXPECT_NE(fleet.verdicts[0].text.find(reason), std::string::npos) << fleet.verdicts[0].text;
+    });
+  }
+}
+
+TEST(Standbys, A_machine_that_is_hopeless_in_the_warm_start_takes_part_in_diloco) {
+  const FleetJob job{.machines = {kNear, kNewHome},
+                     .scheme = "diloco(10)",
+                     .settings = {"sync.warm_start_limit=30"}};
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    fleet.add(1);
+    const double before = fleet.measure(0, 25);
+    EXPECT_FALSE(fleet.takes_part(1));
+    fleet.measure(80, 5);
+    EXPECT_TRUE(fleet.takes_part(1));
+    EXPECT_LT(fleet.measure(), 0.55 * before);
+  });
+}
+
+TEST(Standbys, A_job_with_a_table_tries_a_machine_and_keeps_it_if_it_needs_the_memory) {
+  for (const std::string memory : {"cluster.memory_mb=1000", "cluster.memory_mb=40"}) {
+    const FleetJob job{.machines = {kNear, kNewNear, {.speed = 0.1, .comes_later = true}},
+                       .values = 5'000'000,
+                       .micro_batches = 60,
+                       .settings = {memory},
+                       .has_table = true};
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      const double alone = fleet.measure(0, 5);
+      fleet.add(1);
+      fleet.measure(40, 5);
+      const double before = fleet.measure(0, 5);
+      EXPECT_LT(before, 0.7 * alone);
+      fleet.add(2);
+      fleet.measure(120, 5);
+      const bool is_needed = memory.ends_with("=40");
+      EXPECT_EQ(fleet.takes_part(2), is_needed);
+      EXPECT_EQ(fleet.measure(0, 5) > 1.05 * before, is_needed);
+      ASSERT_EQ(fleet.verdicts.size(), 2u);
+      EXPECT_EQ(fleet.verdicts[1].problem, "no_gain");
+    });
+  }
+}
+
+TEST(SlowNodes, Nobody_waits_for_one_and_it_gets_work_when_it_is_fast_again) {
+  for (const std::string scheme : {"", "gossip", "diloco"}) {
+    SCOPED_TRACE(scheme);
+    FleetJob job{.machines = {kNear, kNear},
+                 .values = 1000,
+                 .micro_batches = 8,
+                 .scheme = scheme,
+                 .settings = {kAdmitAll}};
+    if (scheme == "diloco") job.settings.push_back("sync.warm_start=0");
+    double without = 0;
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) { without = fleet.measure(); });
+    job.machines.push_back(kNear);
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.measure(5, 5);
+      fleet.slow_down(2, 30, seconds(330));
+      fleet.measure(20, 5);
+      const uint64_t computed = fleet.computed_by(2);
+      EXPECT_LT(fleet.measure(300, 5), 1.02 * without);
+      EXPECT_LT(fleet.computed_by(2), computed + 5) << "a pause would have to wait for those";
+      fleet.measure(160, 5);
+      EXPECT_LT(fleet.measure(10, 5), 0.8 * without);
+    });
+  }
+}
+
+TEST(SlowLinks, A_distant_node_does_not_pay_a_round_trip_for_each_micro_batch) {
+  const FleetJob job{.machines = {kNear, {.latency = milliseconds(75)}},
+                     .values = 1000,
+                     .micro_batches = 40,
+                     .micro_batch_seconds = 0.11,
+                     .settings = {kAdmitAll}};
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    fleet.measure(0, 3);
+    EXPECT_GT(40 * 0.11 / fleet.measure(), 1.45);
+  });
+}
+
+TEST(SlowLinks, The_state_crosses_one_once_however_many_nodes_are_behind_it) {
+  constexpr size_t kValues = 1'000'000;
+  constexpr double kDown = 10 * kMegabit, kOnce = sizeof(float) * kValues / kDown;
+  for (const steps::Sabotage sabotage :
+       {steps::Sabotage::none, steps::Sabotage::copies_state_to_each}) {
+    const FleetJob job{
+        .machines = {kNear,
+                     {.down = kDown, .latency = milliseconds(20), .nodes = 4, .comes_later = true}},
+        .values = kValues,
+        .micro_batches = 5,
+        .scheme = "gossip(50)",
+        .settings = {kAdmitAll},
+        .tuning = {.sabotage = sabotage}};
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.add(1);
+      fleet.measure(0, 20);
+      EXPECT_TRUE(fleet.takes_part(1));
+      EXPECT_EQ(fleet.longest_step() < 1.5 * kOnce, sabotage == steps::Sabotage::none)
+          << fleet.longest_step() / kOnce;
+    });
+  }
+}
+
+TEST(SlowLinks, Averaging_that_holds_up_the_heartbeats_costs_no_node) {
+  const FleetJob job{.machines = {kNear, {.up = 2 * kMegabit}},
+                     .values = 1'000'000,
+                     .micro_batches = 2,
+                     .micro_batch_seconds = 1,
+                     .scheme = "gossip",
+                     .settings = {kAdmitAll}};
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    fleet.measure(60, 5);
+    EXPECT_EQ(fleet.generation(), 1u);
+  });
+}
+
+}  // namespace
+}  // namespace hemiola::test

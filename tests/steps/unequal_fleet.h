@@ -1,0 +1,89 @@
+// A simulated job of exact or local steps on machines with unequal speeds and links. A test lets it
+// run for a while, changes the fleet, and looks at how long the steps take.
+#pragma once
+
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/runtime/node/simulated_node.h"
+#include "hemiola/sim/world.h"
+
+namespace hemiola::test {
+
+inline constexpr double kMegabit = 125e3;  // bytes per second
+
+struct FleetMachine {
+  double speed = 1;
+  double up = 1000 * kMegabit, down = 1000 * kMegabit;
+  Duration latency = microseconds(50);  // its part of one way
+  uint32_t nodes = 1;
+  bool is_launchers = false;
+  bool comes_later = false;  // see UnequalFleet::add(); such machines must be the last
+};
+
+struct FleetJob {
+  std::vector<FleetMachine> machines;
+  size_t values = 50'000;
+  uint32_t micro_batches = 16;
+  double micro_batch_seconds = 0.05;  // at speed 1
+  double noise = 0.1;                 // see ComputerModel::spread
+  std::string scheme = {};
+  std::vector<std::string> settings = {};
+  steps::Tuning tuning = {};
+  uint64_t seed = 1;
+  bool has_table = false;  // a "step" is then a pass over `micro_batches` blocks
+};
+
+class UnequalFleet {
+ public:
+  // The methods below suspend `script` while the job runs. The job ends when it returns.
+  static void run(FleetJob job, const std::function<void(UnequalFleet&)>& script);
+
+  // Returns the mean seconds of a step, over at least that many seconds and steps.
+  double measure(double seconds = 30, uint64_t steps = 20);
+  void settle() { measure(60, 40); }
+
+  // Machines are named by their index. Their processes are started again whenever they end.
+  void add(size_t machine) { is_there_[machine] = true; }
+  void lose(size_t machine);
+  void set_bandwidth(size_t machine, double bytes_per_second);
+  void slow_down(size_t machine, double factor, Duration span);
+
+  bool takes_part(size_t machine) const;
+  uint32_t generation() const { return world_->membership_in_store().generation.value; }
+  uint64_t computed_by(size_t machine) const { return computed_[machine]; }  // micro-batches
+  double longest_step() const;  // in the last measure()
+  std::vector<MachineJudged> verdicts;
+  // Of the model after each exact step. All nodes must agree on it.
+  std::map<uint64_t, uint64_t> hashes;
+
+ private:
+  explicit UnequalFleet(FleetJob job);
+
+  Config config();
+  sim::WorldOptions world_options();
+  std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> start_process(NodeId node);
+  void train(Run& run, size_t machine);
+  void train_table(Run& run, size_t machine);
+  void after_event();
+
+  const FleetJob job_;
+  std::vector<size_t> machine_of_;  // by node
+  uint32_t first_nodes_ = 0;
+  std::vector<bool> is_there_;
+  std::vector<uint64_t> computed_;
+  runtime::NodeSetup setup_;
+  std::vector<Instant> step_ends_;  // on the first node to get there
+  size_t first_measured_ = 0;
+  Instant next_restarts_;
+  std::function<bool()> is_done_waiting_;
+  std::function<void()> resume_script_, suspend_script_;
+  std::list<std::unique_ptr<runtime::SimulatedNode>> processes_;
+  std::optional<sim::World> world_;  // declared last, so it is destroyed before the processes
+};
+
+}  // namespace hemiola::test
