@@ -19,7 +19,7 @@ constexpr double kClearGain = 1.1;
 // A trial ends after the fewest samples if they agree, and otherwise after the most.
 constexpr size_t kFewestSamples = 3, kMostSamples = 15;
 constexpr double kNoise = 1.05;
-// Beyond those for its micro-batches, which are part of a node's speed.
+// Beyond those for its micro-batches.
 constexpr double kRoundTripsPerStep = 2;
 
 double median(std::vector<double> values) {

@@ -92,7 +92,7 @@ void Standbys::on_step(const StepSample& step, Instant now) {
   meter_.on_step(step, now);
   steps_ += step.has_ended ? step.fraction : 0;
   last_step_at_ = now;
-  if (std::exchange(kind_, step.work.kind) == kind_) return;
+  if (std::exchange(kind_, step.work.kind) == step.work.kind) return;
   for (auto& [id, record] : records_) {  // the warm start is over
     Machine& machine = record.machine;
     forget_measurements(machine);
