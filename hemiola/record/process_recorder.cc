@@ -90,7 +90,7 @@ void ProcessRecorder::end_pause(double time) {
   for (Incident& incident : process_.incidents) {
     const bool was_paused = incident.time + incident.pause_seconds > last_pause_ended_ &&
                             incident.time + incident.pause_seconds <= time;
-    if (incident.kind >= Incident::Kind::checkpoint || !was_paused) continue;
+    if (!incident.changes_membership() || !was_paused) continue;
     incident.pause_seconds = time - incident.time;
     changes_.incidents = true;
   }
@@ -99,7 +99,7 @@ void ProcessRecorder::end_pause(double time) {
 
 void ProcessRecorder::add_pause(TimeRange pause, bool has_averaged) {
   for (Incident& incident : process_.incidents) {
-    if (incident.kind >= Incident::Kind::checkpoint || incident.time > pause.end) continue;
+    if (!incident.changes_membership() || incident.time > pause.end) continue;
     if (incident.time >= pause.begin) {
       incident.time = pause.begin;
       incident.pause_seconds = pause.end - pause.begin;

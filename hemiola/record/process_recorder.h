@@ -38,8 +38,8 @@ class ProcessRecorder {
   void add_metric(const std::string& name, double time, double value,
                   size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
-  // A membership change within the pause is the reason for all of it. One since the last pause is
-  // the reason for a mean of the replicas.
+  // A membership change within the pause is the reason for all of it. One since the last mean of
+  // the replicas is the reason for this one.
   void add_pause(TimeRange pause, bool has_averaged);
   // Sets `pause_seconds` of the incidents since the last call, other than checkpoints.
   void end_pause(double time);

@@ -22,8 +22,7 @@ void take_pauses_from(record::NodeRecorder& recorder, History::Counts& history) 
   const record::RunRecord run{.processes = recorder.processes()};
   std::map<double, double> pauses;  // by time, because one change may have several incidents
   for (const record::Incident& incident : run.last_attempt().incidents()) {
-    if (incident.kind < record::Incident::Kind::checkpoint)
-      pauses[incident.time] = incident.pause_seconds;
+    if (incident.changes_membership()) pauses[incident.time] = incident.pause_seconds;
   }
   double total = 0;
   for (const auto& [time, pause] : pauses) {

@@ -152,6 +152,8 @@ struct Incident {
   uint32_t node = 0;  // the node that failed, left gracefully or joined
   // From the last step before it to the first after it. The time axis lacks the pause of a restart.
   double pause_seconds = 0;
+
+  bool changes_membership() const { return kind < Kind::checkpoint; }
 };
 inline constexpr std::array<std::string_view, 5> kIncidentNames = {"failed", "left", "joined",
                                                                    "checkpoint", "restarted"};
