@@ -71,10 +71,7 @@ std::optional<Instant> Network::depart(NodeId from, NodeId to, size_t body_bytes
   const int64_t sent_at = std::max(path.free_at, start + card_ns);
   int64_t arrival = sent_at;
   if (Access* up = access_of_[from.value]; up && are_apart(from, to))
-    arrival =
-        pass_queue(bytes, up->link.up_bytes_per_second, arrival, up->up_free) + up->link.latency.ns;
-  if (const Access* down = access_of_[to.value]; down && are_apart(from, to))
-    arrival += down->link.latency.ns;
+    arrival = pass_queue(bytes, up->link.up_bytes_per_second, arrival, up->up_free);
   arrival += delay(path, at).ns;
   path.last_arrival = std::max(arrival, path.last_arrival + 1);
   return Instant{path.last_arrival};
@@ -101,6 +98,9 @@ Duration Network::delay(const Link& path, Instant at) {
   int64_t ns = model_.latency.ns + up_to(model_.jitter).ns;
   if (model_.tail_chance > 0 && random_.chance(model_.tail_chance)) ns += up_to(model_.tail).ns;
   if (at.ns < path.clogged_until) ns += path.clog;
+  const auto index = static_cast<size_t>(&path - links_.data());
+  const Access *up = access_of_[index / nodes_], *down = access_of_[index % nodes_];
+  if (up != down) ns += (up ? up->link.latency.ns : 0) + (down ? down->link.latency.ns : 0);
   return Duration{ns};
 }
 

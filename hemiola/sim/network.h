@@ -71,6 +71,7 @@ struct Link {
 class Network {
  public:
   Network(NetworkModel model, size_t nodes, uint64_t seed);
+  Network(const Network&) = delete;
 
   // Returns the time at which a message that departs at `at` reaches the peer's network card, or
   // nullopt if there is no connection. The arrival times on one link strictly increase.
@@ -87,8 +88,11 @@ class Network {
 
   // Whether messages between the two pass an access link.
   bool are_apart(NodeId a, NodeId b) const { return access_of_[a.value] != access_of_[b.value]; }
-  // Its bandwidths may be changed during a run. REQUIRES: the node has one.
-  AccessLink& access_link(NodeId node) { return access_of_[node.value]->link; }
+  // Of both directions of NetworkModel::access[index].
+  void set_bandwidth(size_t index, double bytes_per_second) {
+    AccessLink& link = accesses_.at(index).link;
+    link.up_bytes_per_second = link.down_bytes_per_second = bytes_per_second;
+  }
 
   // How long the node's card has been busy sending, and receiving.
   Duration sending(NodeId node) const { return Duration{out_busy_[node.value]}; }

@@ -114,7 +114,9 @@ class World {
   size_t nodes() const { return nodes_.size(); }
   NodeCore& core(NodeId id) { return *node(id).core; }
   const NodeCounters& counters(NodeId id) const { return nodes_[id.value]->counters; }
-  Network& network() const { return *network_; }  // REQUIRES: run() has been called
+  // REQUIRES: run() has been called.
+  const Network& network() const { return *network_; }
+  Network& network() { return *network_; }
   bool alive(NodeId id) const { return !nodes_[id.value]->killed; }
   const Membership& membership_in_store() const { return stored_; }
   const Trace& trace() const { return trace_; }

@@ -48,7 +48,7 @@ void World::arrive(uint32_t slot) {
   enqueue(slot);
 }
 
-// As net::Links does. On a slow link, heartbeats wait behind other messages.
+// As net::Links does, but only behind an access link, where heartbeats wait behind other messages.
 void World::stand_in_for_heartbeat(Record message) {
   Instant& last = network_->link(message.peer, message.node).last_heartbeat;
   if (message.kind == Kind::heartbeat) last = now_;

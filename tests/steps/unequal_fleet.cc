@@ -203,9 +203,7 @@ void UnequalFleet::lose(size_t machine) {
 }
 
 void UnequalFleet::set_bandwidth(size_t machine, double bytes_per_second) {
-  sim::AccessLink& link =
-      world_->network().access_link(world_->options().network.access[machine].nodes[0]);
-  link.up_bytes_per_second = link.down_bytes_per_second = bytes_per_second;
+  world_->network().set_bandwidth(machine, bytes_per_second);
 }
 
 void UnequalFleet::slow_down(size_t machine, double factor, Duration span) {
