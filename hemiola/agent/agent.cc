@@ -461,9 +461,9 @@ class Agent {
     for (auto& [instance, child] : children_) {
       if (!child.state.running) continue;
       child.process->update();
-      child.state = child.process->state();
+      const std::string earlier = std::exchange(child.state, child.process->state()).report.standby;
       const std::string& standby = child.state.report.standby;
-      if (!standby.empty() && std::exchange(last_standby_, standby) != standby)
+      if (standby != earlier && std::exchange(last_standby_, standby) != standby)
         print_to_own_log(safe_for_terminal(standby));
       if (child.state.running) continue;
       has_ended = true;

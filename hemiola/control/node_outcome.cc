@@ -14,6 +14,13 @@ constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
 // Less than a socket's buffer, so that reporting never blocks.
 constexpr size_t kMaxReasonBytes = 1 << 15;
 
+std::string encode(char kind, const NodeOutcome& outcome) {
+  const auto size = static_cast<uint32_t>(std::min(outcome.reason.size(), kMaxReasonBytes));
+  std::string message = {kind, static_cast<char>(outcome.status), static_cast<char>(outcome.code)};
+  message.append(reinterpret_cast<const char*>(&size), sizeof size);
+  return message.append(outcome.reason, 0, size);
+}
+
 }  // namespace
 
 NodeOutcome node_outcome(const JobOver& over) {
@@ -28,16 +35,10 @@ NodeOutcome node_outcome(const std::exception& error) {
   return {status, code, exception_text(error)};
 }
 
-std::string encode_outcome(const NodeOutcome& outcome) {
-  const auto size = static_cast<uint32_t>(std::min(outcome.reason.size(), kMaxReasonBytes));
-  std::string message = {kOutcomeMessage, static_cast<char>(outcome.status),
-                         static_cast<char>(outcome.code)};
-  message.append(reinterpret_cast<const char*>(&size), sizeof size);
-  return message.append(outcome.reason, 0, size);
-}
+std::string encode_outcome(const NodeOutcome& outcome) { return encode(kOutcomeMessage, outcome); }
 
 std::string encode_standby(const std::string& reason) {
-  return kStandbyMessage + encode_outcome({.reason = reason}).substr(1);
+  return encode(kStandbyMessage, {.reason = reason});
 }
 
 void NodeReports::append(std::string_view bytes) {
@@ -55,7 +56,7 @@ size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
   if (kind != kOutcomeMessage && kind != kStandbyMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
-    if (kind == kAdvancedMessage) report_.advanced = true, report_.standby.clear();
+    if (kind == kAdvancedMessage) report_.advanced = true;
     if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
     return 1;
   }
@@ -65,7 +66,10 @@ size_t NodeReports::parse_message(std::string_view bytes) {
   std::memcpy(&size, &bytes[header - sizeof size], sizeof size);
   if (bytes.size() - header < size) return 0;
   const std::string content(bytes.substr(header, size));
-  if (kind == kStandbyMessage) return report_.standby = content, header + size;
+  if (kind == kStandbyMessage) {
+    report_.standby = content;
+    return header + size;
+  }
   const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);
   if (!report_.outcome) report_.outcome = {static_cast<uint8_t>(bytes[1]), code, content};
   report_.finishing = true;

@@ -54,8 +54,8 @@ struct NodeReport {
   bool joined = false, advanced = false;
   bool finishing = false;                   // an outcome implies it
   std::optional<NodeOutcome> outcome = {};  // only the first counts
-  std::string standby = {};  // the latest reason for which it waits, if it has not advanced since
-  LastWork last_work = {};   // its agent adds this after its end
+  std::string standby = {};                 // the latest reason for which it waits
+  LastWork last_work = {};                  // its agent adds this after its end
 };
 
 NodeOutcome node_outcome(const JobOver& over);
