@@ -176,7 +176,7 @@ std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_t
                                                             bool will_rebalance, Instant now,
                                                             Outbox& out) {
   for (auto& [sample, time] : work_.take_samples()) {
-    sample.is_warm_up = will_rebalance;
+    sample.is_untypical = will_rebalance;
     standbys_.on_step(sample, time);
   }
   const bool may_change = options_.survives_failures && phase_ == Phase::running &&

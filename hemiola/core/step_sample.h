@@ -29,8 +29,8 @@ struct NodeSpeed {
 struct StepSample {
   StepWork work;
   std::vector<NodeSpeed> nodes;  // by rank
-  // The step is untypical, because a node is new or has not been measured yet.
-  bool is_warm_up = false;
+  // For example, a node is new or has not been measured yet.
+  bool is_untypical = false;
   bool has_ended = true;  // if not, its all-reduce has just begun
   double fraction = 1;    // of a pass, which may be too long to wait for
 };

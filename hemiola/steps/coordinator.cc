@@ -27,7 +27,7 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
     sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
     are_measured = are_measured && estimates.speed_of(node).settled() > 0;
   }
-  sample_.is_warm_up = !is_warm_;
+  sample_.is_untypical = !is_warm_;
   sample_.has_ended = has_ended;
   cluster_.on_step(sample_, now);
   if (!has_ended) return;
@@ -177,11 +177,8 @@ void Coordinator::open_scheduler(Instant now) {
 }
 
 void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
-  scheduler_.on_round_trip(node, claim.round_trip);
-  const bool ends_lease = claim.accepted;
-  claim.accepted = scheduler_.claim(node, claim.step, claim.index, now);
-  if (ends_lease) return;
-  claim.micro_batch_seconds = scheduler_.speed_of(node).settled();
+  claim.accepted = scheduler_.claim(node, claim, now);
+  if (claim.ends_lease) return;
   if (options_.tuning.sabotage == Sabotage::accepts_duplicates) {
     claim.accepted = claim.step == open_.step && !outcome_;
   }

@@ -69,7 +69,7 @@ class Coordinator {
   bool has_failed_ = false;
   std::optional<Instant> timer_;  // when the earliest pending timer fires
   uint32_t steps_ended_ = 0;
-  bool is_warm_ = false;  // see StepSample::is_warm_up
+  bool is_warm_ = false;  // see StepSample::is_untypical
   Instant last_step_ended_;
 
   // The state of the open step.

@@ -1,7 +1,7 @@
 // A node's progress through an Assignment.
 //
 // With hundreds of nodes and short micro-batches, the leader could not answer a claim for each, so
-// it leases all but the last of an assignment. The claim of the last one only asks for more work.
+// it leases several at once. The claim of the last one only asks for more work.
 //
 // If the leader revokes the lease, the node gives back the micro-batches that it has not begun. The
 // event loop does this, so a stalled program does not hold up the step.
@@ -24,7 +24,8 @@ class Lease {
   Lease() = default;
   explicit Lease(Assignment assignment)
       : unfinished_(assignment.leased.begin(), assignment.leased.end()),
-        upcoming_(std::move(assignment.upcoming)) {
+        upcoming_(std::move(assignment.upcoming)),
+        is_granted_(!unfinished_.empty()) {
     unfinished_.push_back(assignment.index);
   }
 
@@ -49,13 +50,21 @@ class Lease {
     return is_active();
   }
 
+  // Returns true once if no other node can get the last micro-batch either, so that its claim needs
+  // no answer.
+  bool take_grant() { return std::exchange(is_granted_, false); }
+
   // Ends the lease, and returns how many micro-batches follow the current one. The current one must
   // then be claimed. REQUIRES: is_active().
-  uint32_t give_up() { return static_cast<uint32_t>(std::exchange(unfinished_, {}).size() - 1); }
+  uint32_t give_up() {
+    is_granted_ = false;
+    return static_cast<uint32_t>(std::exchange(unfinished_, {}).size() - 1);
+  }
 
  private:
   std::deque<uint32_t> unfinished_;           // in order
   std::vector<UpcomingMicroBatch> upcoming_;  // planned for this node, but not assigned yet
+  bool is_granted_ = false;
 };
 
 }  // namespace hemiola::steps

@@ -75,11 +75,11 @@ void LeaseReturned::write(Writer& out) const { out.put(count); }
 LeaseReturned LeaseReturned::read(Reader& in) { return {in.get<uint32_t>()}; }
 
 void Claim::write(Writer& out) const {
-  out.put(step).put(index).put(accepted).put(round_trip).put(micro_batch_seconds);
+  out.put(step).put(index).put(ends_lease).put(computed).put(spent).put(accepted);
 }
 Claim Claim::read(Reader& in) {
-  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>(), in.get<Duration>(),
-          in.get<double>()};
+  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>(),
+          in.get<uint32_t>(), in.get<Duration>(), in.get<bool>()};
 }
 
 void StepOutcome::write(Writer& out) const {

@@ -131,10 +131,12 @@ struct LeaseReturned {
 struct Claim {
   uint64_t step = 0;
   uint32_t index = 0;
-  bool accepted = false;     // from the node: it ends a lease, and needs no answer
-  Duration round_trip = {};  // from the node: that of its previous claim, if any
-  double micro_batch_seconds =
-      0;  // from the leader: its estimate, which the node keeps for the next
+  bool ends_lease = false;  // it needs no answer
+  // How many micro-batches the node has computed since its assignment arrived, and in what time.
+  // There are none if this one is from an earlier assignment.
+  uint32_t computed = 0;
+  Duration spent = {};
+  bool accepted = false;  // in the answer
 
   void write(Writer& out) const;
   static Claim read(Reader& in);

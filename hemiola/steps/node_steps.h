@@ -15,6 +15,7 @@
 #include "hemiola/steps/accumulator.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/options.h"
+#include "hemiola/steps/speed_estimate.h"
 #include "hemiola/steps/state_transfer.h"
 
 namespace hemiola::steps {
@@ -40,7 +41,7 @@ struct NodeSteps {
   // Kept until the program loads it.
   std::optional<Snapshot> snapshot;
 
-  double micro_batch_seconds = 0;  // for the leader of the next generation
+  SpeedEstimate speed;  // for the leader of the next generation
 
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator

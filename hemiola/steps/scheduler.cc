@@ -25,11 +25,6 @@ void MicroBatchScheduler::set_speed(NodeId node, SpeedEstimate speed) {
   if (speed.seconds() > 0) default_seconds_ = speed.seconds();
 }
 
-void MicroBatchScheduler::on_round_trip(NodeId node, Duration time) {
-  double& shortest = nodes_[node.value].round_trip;
-  if (time > Duration{} && (shortest == 0 || time.seconds() < shortest)) shortest = time.seconds();
-}
-
 void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted, Instant now) {
   const auto count = static_cast<uint32_t>(accepted.size());
   if (nodes_.back().next_share.second != count) plan_next_step(count);
@@ -77,16 +72,16 @@ void MicroBatchScheduler::set_idle(NodeId id) {
   if (std::exchange(node.task, std::nullopt)) node.may_have_old_task = true;
 }
 
-bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, Instant now) {
+bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now) {
+  const uint64_t step = claim.step;
+  const uint32_t index = claim.index;
   Node& node = nodes_[claimant.value];
   bool may_be_unassigned = true;
   // A node may also claim a micro-batch that is not its current task, because it was assigned
   // before the membership changed.
   if (node.task && node.task->step == step && node.task->index == index) {
     const Task task = *std::exchange(node.task, std::nullopt);
-    const double took = (now - task.since).seconds();
-    node.speed.add(std::max(took - node.round_trip, took / 10) / task.micro_batches(), now);
-    default_seconds_ = node.speed.seconds();
+    if (claim.computed > 0) measure(node, claim, now - task.assigned_at, now);
     node.is_idle = step == step_;
     node.may_have_old_task = false;
     if (!task.leased.empty()) return true;
@@ -98,6 +93,14 @@ bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, 
   if (step != step_ || index >= accepted_.size() || accepted_[index]) return false;
   accepted_[index] = true;
   return true;
+}
+
+void MicroBatchScheduler::measure(Node& node, const Claim& claim, Duration took, Instant now) {
+  node.speed.add(claim.spent.seconds() / claim.computed, now);
+  default_seconds_ = node.speed.seconds();
+  const double round_trip = (took - claim.spent).seconds();
+  if (node.may_have_old_task || round_trip <= 0) return;
+  if (node.round_trip == 0 || round_trip < node.round_trip) node.round_trip = round_trip;
 }
 
 void MicroBatchScheduler::on_lease_returned(NodeId id, uint32_t count, Instant now) {
@@ -113,7 +116,7 @@ void MicroBatchScheduler::on_lease_returned(NodeId id, uint32_t count, Instant n
   // When the node began the remaining micro-batch is not known. On average it is half way through.
   const auto finished = static_cast<double>(task.leased.size());
   const Duration for_finished = seconds((now - task.since).seconds() * finished / (finished + 0.5));
-  task = {task.step, task.index, task.since + for_finished};
+  task = {task.step, task.index, task.assigned_at, task.since + for_finished};
 }
 
 MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
@@ -220,13 +223,17 @@ MicroBatchScheduler::Node* MicroBatchScheduler::fastest_idle_node() {
   return fastest;
 }
 
+Duration MicroBatchScheduler::time_worth_helping(const Node& helper) const {
+  return seconds(kRequiredSpeedup * seconds_of(helper) + helper.delay());
+}
+
 // A lease is revoked if an idle node would clearly finish one of its micro-batches sooner. Each
 // idle node justifies one revocation at a time, and the leases with the most time left are revoked
 // first.
 void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
   const Node* const fastest = fastest_idle_node();
   if (!fastest) return;
-  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest) + fastest->delay());
+  const Duration needed = time_worth_helping(*fastest);
   auto helpers = std::ranges::count_if(nodes_, &Node::is_idle);
   std::vector<Node*> late;
   for (Node& node : nodes_) {
@@ -251,7 +258,7 @@ void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
 bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   Node* const fastest = fastest_idle_node();
   if (!fastest || default_seconds_ == 0) return false;
-  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest) + fastest->delay());
+  const Duration needed = time_worth_helping(*fastest);
 
   struct Forecast {
     Duration left;
@@ -279,7 +286,7 @@ void MicroBatchScheduler::assign_task(Node& node, std::vector<uint32_t> leased, 
                                       Instant now, Decisions& decisions) {
   node.is_idle = false;
   node.has_had_work = true;
-  node.task = {step_, index, now, leased};
+  node.task = {step_, index, now, now, leased};
   for (const uint32_t leased_index : leased) accepted_[leased_index] = true;
   // The task's final micro-batch is also withheld from other nodes, so that a step cannot end
   // during a lease.

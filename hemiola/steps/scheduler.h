@@ -31,16 +31,14 @@ class MicroBatchScheduler {
 
   const SpeedEstimate& speed_of(NodeId node) const { return nodes_[node.value].speed; }
   void set_speed(NodeId node, SpeedEstimate speed);
-  // A node waits that long for the answer to a claim, so a distant one gets longer leases.
-  void on_round_trip(NodeId node, Duration time);
 
   // Begins a step, or begins it again after a failure or an overflow. `accepted` says for each
   // micro-batch whether some node has already added it.
   void open(uint64_t step, std::vector<bool> accepted, Instant now);
   // The node's program has reached the open step, and is not computing anything.
   void set_idle(NodeId node);
-  // Returns true if `step` is open and no other node has claimed or leased the micro-batch.
-  bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
+  // Returns true if the step is open and no other node has claimed or leased the micro-batch.
+  bool claim(NodeId node, const Claim& claim, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
@@ -60,7 +58,8 @@ class MicroBatchScheduler {
   struct Task {
     uint64_t step = 0;
     uint32_t index = 0;
-    Instant since;  // when it was assigned; after a revocation, the estimated start of `index`
+    Instant assigned_at;
+    Instant since;  // the same; after a revocation, the estimated start of `index`
     std::vector<uint32_t> leased;
     bool is_revoked = false;      // the lease was revoked, and the node has not answered yet
     bool is_measurement = false;  // `index` may still be in the share of another node
@@ -78,7 +77,9 @@ class MicroBatchScheduler {
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the indices [first, second)
     SpeedEstimate speed;
-    double round_trip = 0;  // the shortest, in seconds; 0 if there was none
+    // The shortest so far, in seconds, or 0. A node waits that long for the answer to a claim, so a
+    // distant one gets longer leases.
+    double round_trip = 0;
 
     // What its distance adds to a step: the first assignment comes late, and so does the last
     // report.
@@ -88,6 +89,8 @@ class MicroBatchScheduler {
   double seconds_of(const Node& node) const {
     return node.speed.seconds() > 0 ? node.speed.seconds() : default_seconds_;
   }
+  // `took` is the time from the assignment to the claim.
+  void measure(Node& node, const Claim& claim, Duration took, Instant now);
   void plan_next_step(uint32_t count);
   // REQUIRES: the node has a task.
   Instant expected_finish(const Node& node) const;
@@ -99,6 +102,7 @@ class MicroBatchScheduler {
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
   void measure_idle_nodes(Instant now, Decisions& decisions);
   Node* fastest_idle_node();
+  Duration time_worth_helping(const Node& helper) const;  // with another node's task
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
   void assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,

@@ -9,6 +9,12 @@ constexpr NodeId kFirst{0}, kSecond{1};
 
 Instant at_ms(int64_t ms) { return Instant{} + milliseconds(ms); }
 
+// In step 0, after `count` micro-batches of `each_ms`, if that is given.
+Claim claim_of(uint32_t index, int64_t each_ms = 0, uint32_t count = 1) {
+  return {
+      .index = index, .computed = each_ms > 0 ? count : 0, .spent = milliseconds(each_ms * count)};
+}
+
 // A step has four micro-batches. Each node has computed one in 10 ms, and has begun another.
 class TwoNodes : public testing::Test {
  protected:
@@ -17,8 +23,8 @@ class TwoNodes : public testing::Test {
     scheduler_.set_idle(kFirst);
     scheduler_.set_idle(kSecond);
     first_ = scheduler_.assign(at_ms(0));
-    EXPECT_TRUE(scheduler_.claim(kFirst, 0, 0, at_ms(10)));
-    EXPECT_TRUE(scheduler_.claim(kSecond, 0, 2, at_ms(10)));
+    EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(0, 10), at_ms(10)));
+    EXPECT_TRUE(scheduler_.claim(kSecond, claim_of(2, 10), at_ms(10)));
     EXPECT_EQ(scheduler_.assign(at_ms(10)).assignments.size(), 2u);
   }
 
@@ -35,7 +41,7 @@ TEST_F(TwoNodes, An_assignment_lists_the_upcoming_micro_batches_of_this_step_and
 }
 
 TEST_F(TwoNodes, A_micro_batch_is_duplicated_only_when_it_is_late_and_counts_once) {
-  EXPECT_TRUE(scheduler_.claim(kFirst, 0, 1, at_ms(20)));
+  EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(1, 10), at_ms(20)));
   const auto waiting = scheduler_.assign(at_ms(20));
   EXPECT_TRUE(waiting.assignments.empty());
   ASSERT_TRUE(waiting.ask_again);
@@ -43,13 +49,13 @@ TEST_F(TwoNodes, A_micro_batch_is_duplicated_only_when_it_is_late_and_counts_onc
   ASSERT_EQ(late.assignments.size(), 1u);
   EXPECT_EQ(late.assignments[0].first, kFirst);
   EXPECT_EQ(late.assignments[0].second.index, 3u);
-  EXPECT_TRUE(scheduler_.claim(kFirst, 0, 3, at_ms(45)));
-  EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(46)));
+  EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(3), at_ms(45)));
+  EXPECT_FALSE(scheduler_.claim(kSecond, claim_of(3), at_ms(46)));
 }
 
 TEST_F(TwoNodes, A_claim_for_an_earlier_step_is_refused) {
   scheduler_.open(1, std::vector<bool>(4), at_ms(40));
-  EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(50)));
+  EXPECT_FALSE(scheduler_.claim(kSecond, claim_of(3), at_ms(50)));
 }
 
 TEST(MicroBatchScheduler, The_last_micro_batch_is_kept_for_a_fast_node_unless_that_node_stalls) {
@@ -58,9 +64,9 @@ TEST(MicroBatchScheduler, The_last_micro_batch_is_kept_for_a_fast_node_unless_th
   scheduler.set_idle(kFirst);
   scheduler.set_idle(kSecond);
   scheduler.assign(at_ms(0));
-  scheduler.claim(kFirst, 0, 0, at_ms(10));
+  scheduler.claim(kFirst, claim_of(0, 10), at_ms(10));
   scheduler.assign(at_ms(25));
-  scheduler.claim(kSecond, 0, 2, at_ms(30));
+  scheduler.claim(kSecond, claim_of(2, 30), at_ms(30));
   const auto refused = scheduler.assign(at_ms(30));
   EXPECT_TRUE(refused.assignments.empty());
   EXPECT_TRUE(refused.ask_again);
@@ -99,20 +105,20 @@ class TwoLeases : public testing::Test {
     scheduler_.set_idle(kFirst);
     scheduler_.set_idle(kSecond);
     scheduler_.assign(at_ms(0));
-    scheduler_.claim(kFirst, 0, 0, at_ms(10));
-    scheduler_.claim(kSecond, 0, 5, at_ms(10));
+    scheduler_.claim(kFirst, claim_of(0, 10), at_ms(10));
+    scheduler_.claim(kSecond, claim_of(5, 10), at_ms(10));
     EXPECT_EQ(scheduler_.assign(at_ms(10)).assignments.at(1).second.leased,
               (std::vector<uint32_t>{6, 7, 8}));
-    EXPECT_TRUE(scheduler_.claim(kFirst, 0, 4, at_ms(50)));
+    EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(4, 10, 4), at_ms(50)));
   }
 
   MicroBatchScheduler scheduler_{2, seconds(1)};
 };
 
 TEST_F(TwoLeases, Only_the_holder_of_a_lease_may_claim_its_micro_batches) {
-  EXPECT_FALSE(scheduler_.claim(kFirst, 0, 7, at_ms(50)));
-  EXPECT_FALSE(scheduler_.claim(kFirst, 0, 9, at_ms(50)));
-  EXPECT_TRUE(scheduler_.claim(kSecond, 0, 9, at_ms(50)));
+  EXPECT_FALSE(scheduler_.claim(kFirst, claim_of(7), at_ms(50)));
+  EXPECT_FALSE(scheduler_.claim(kFirst, claim_of(9), at_ms(50)));
+  EXPECT_TRUE(scheduler_.claim(kSecond, claim_of(9), at_ms(50)));
 }
 
 TEST_F(TwoLeases, An_idle_node_takes_over_the_unfinished_micro_batches_of_a_stalled_node) {
@@ -125,9 +131,9 @@ TEST_F(TwoLeases, An_idle_node_takes_over_the_unfinished_micro_batches_of_a_stal
   for (const uint32_t index : {9, 8, 7}) {
     EXPECT_EQ(scheduler_.assign(now).assignments.at(0).second.index, index);
     now = now + milliseconds(10);
-    EXPECT_TRUE(scheduler_.claim(kFirst, 0, index, now));
+    EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(index, 10), now));
   }
-  EXPECT_FALSE(scheduler_.claim(kSecond, 0, 7, now));
+  EXPECT_FALSE(scheduler_.claim(kSecond, claim_of(7), now));
 }
 
 }  // namespace

@@ -56,7 +56,7 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
 
 void StepStateMachine::send_status(Outbox& out) {
   StepStatus status{steps_.has_model, steps_.open, steps_.added, steps_.planning,
-                    steps_.micro_batch_seconds};
+                    steps_.speed.settled()};
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
 }
@@ -72,12 +72,11 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       failure_ = decode<StepsFailed>(message.body);
       return;
     case Kind::assignment:
-      return on_assignment(decode<Assignment>(message.body));
+      return on_assignment(decode<Assignment>(message.body), now);
     case Kind::revoke_lease:
       return on_lease_revoked(out);
     case Kind::claim_answer:
       claim_answer_ = decode<Claim>(message.body);
-      steps_.micro_batch_seconds = claim_answer_->micro_batch_seconds;
       // The new assignment may be the same micro-batch that the program began in an earlier
       // generation and has just claimed. It must not be computed again.
       if (assignment_ && assignment_->index == claim_answer_->index) assignment_.reset();
@@ -151,15 +150,15 @@ void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
   sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), now, out);
 }
 
-void StepStateMachine::on_assignment(Assignment assignment) {
-  is_leased_ = !assignment.leased.empty();
+void StepStateMachine::on_assignment(Assignment assignment, Instant now) {
+  assigned_at_ = now;
+  begun_ = 0;
   lease_ = Lease(std::move(assignment));
   assignment_ = lease_.current();
 }
 
 void StepStateMachine::on_lease_revoked(Outbox& out) {
   if (!lease_.is_active()) return;
-  is_leased_ = false;
   send_reports(out);
   const bool keeps = steps_.options.tuning.sabotage == Sabotage::keeps_revoked_lease;
   const uint32_t count = keeps ? Lease(lease_).give_up() : lease_.give_up();
@@ -201,12 +200,13 @@ bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
       auto& next = static_cast<NextMicroBatch&>(call);
       if (next.step < steps_.open.step) return true;
       next.assignment = std::exchange(assignment_, std::nullopt);
+      begun_ += next.assignment.has_value();
       return next.assignment.has_value();
     }
     case Op::claim:
       return serve_claim(static_cast<ClaimMicroBatch&>(call), now, out);
     case Op::take_share:
-      return serve_share(static_cast<TakeShare&>(call), out);
+      return serve_share(static_cast<TakeShare&>(call), now, out);
     case Op::report:
       unreported_.reports.push_back(static_cast<ReportMicroBatch&>(call).report);
       if (!lease_.covers_current()) send_reports(out);
@@ -235,36 +235,36 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
 }
 
 bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
-  if (!has_given_)
+  if (!is_giving_)
     transfer_.give(*std::exchange(state_request_, std::nullopt), call.parts, call.note, out);
-  has_given_ = transfer_.is_giving();
-  return !has_given_;
+  is_giving_ = transfer_.is_giving();
+  return !is_giving_;
 }
 
 bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out) {
-  if (!claimed_at_ && lease_.finish_current()) {
-    call.claim.accepted = true;
+  Claim& claim = call.claim;
+  if (!has_claimed_ && lease_.finish_current()) {
+    claim.accepted = true;
     assignment_ = lease_.current();
     return true;
   }
-  if (!claimed_at_) {
-    call.claim.round_trip = round_trip_;
-    call.claim.accepted = std::exchange(is_leased_, false);
-    out.send(kLeader, Kind::claim, encode(call.claim));
-    if (call.claim.accepted) return true;
-    claimed_at_ = now;
+  if (!has_claimed_) {
+    claim.accepted = claim.ends_lease = lease_.take_grant();
+    claim.computed = std::exchange(begun_, 0);
+    claim.spent = now - assigned_at_;
+    if (claim.computed > 0) steps_.speed.add(claim.spent.seconds() / claim.computed, now);
+    out.send(kLeader, Kind::claim, encode(claim));
+    if (claim.ends_lease) return true;
   }
-  if (!claim_answer_) return false;
-  call.claim = *std::exchange(claim_answer_, std::nullopt);
-  round_trip_ = now - *std::exchange(claimed_at_, std::nullopt);
-  return true;
+  has_claimed_ = !claim_answer_;
+  if (claim_answer_) claim = *std::exchange(claim_answer_, std::nullopt);
+  return !has_claimed_;
 }
 
-bool StepStateMachine::serve_share(TakeShare& call, Outbox& out) {
+bool StepStateMachine::serve_share(TakeShare& call, Instant now, Outbox& out) {
   const uint64_t step = call.begun.step;
   if (!std::exchange(has_requested_share_, true)) {
-    if (call.begun.micro_batch_seconds > 0)
-      steps_.micro_batch_seconds = call.begun.micro_batch_seconds;
+    if (call.begun.micro_batch_seconds > 0) steps_.speed.add(call.begun.micro_batch_seconds, now);
     out.send(kLeader, Kind::local_step_begun, encode(call.begun));
   }
   if (steps_.planning.planned_steps <= step) return false;

@@ -50,7 +50,7 @@ class StepStateMachine : public StateMachine {
   void on_begin_sum(StepOutcome outcome, Instant now, Outbox& out);
   void begin_all_reduce(Instant now, Outbox& out);
   void report_result(Outbox& out);
-  void on_assignment(Assignment assignment);
+  void on_assignment(Assignment assignment, Instant now);
   void on_lease_revoked(Outbox& out);
   void send_reports(Outbox& out);
   void on_plan(const LocalStepPlan& plan);
@@ -61,7 +61,7 @@ class StepStateMachine : public StateMachine {
   bool serve_arrival(Arrive& call, Outbox& out);
   bool serve_state(GiveState& call, Outbox& out);
   bool serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out);
-  bool serve_share(TakeShare& call, Outbox& out);
+  bool serve_share(TakeShare& call, Instant now, Outbox& out);
 
   NodeSteps& steps_;
   const NodeId self_;
@@ -74,12 +74,11 @@ class StepStateMachine : public StateMachine {
   StateTransfer transfer_;
   std::optional<Snapshot> received_;
 
-  StepCall* call_ = nullptr;  // the call in which the program waits, if any
-  bool has_arrived_ = false;  // the arrival was sent, and the program has not proceeded yet
-  std::optional<Instant> claimed_at_;  // a claim was sent, and the program has no answer yet
-  Duration round_trip_;                // of the last claim
-  bool has_given_ = false;             // the transfer for the program's GiveState has begun
-  bool has_requested_share_ = false;   // the share of a local step was requested and has not come
+  StepCall* call_ = nullptr;          // the call in which the program waits, if any
+  bool has_arrived_ = false;          // the arrival was sent, and the program has not proceeded yet
+  bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
+  bool is_giving_ = false;            // the transfer for the program's GiveState has begun
+  bool has_requested_share_ = false;  // the share of a local step was requested and has not come
   // The micro-batches that were added under a lease. They are reported to the leader together.
   MicroBatchesAdded unreported_;
 
@@ -89,7 +88,8 @@ class StepStateMachine : public StateMachine {
   std::optional<SendState> state_request_;
   std::optional<Assignment> assignment_;  // the micro-batch to compute next
   Lease lease_;
-  bool is_leased_ = false;  // no other node can get its last micro-batch either
+  Instant assigned_at_;
+  uint32_t begun_ = 0;  // micro-batches since then
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;
 };

@@ -18,7 +18,7 @@ Bytes body_with(uint32_t transfer) { return std::move(Writer().put(transfer)).ta
 void StateTransfer::give(const SendState& order, std::vector<std::span<const std::byte>> parts,
                          const std::string& note, Outbox& out) {
   giving_ = {order, std::move(parts), {}};
-  uint64_t size = 0;
+  uint64_t& size = giving_->size;
   for (const auto& part : giving_->parts) giving_->ends.push_back(size += part.size());
   Writer offer;
   order.write(offer);
@@ -29,8 +29,7 @@ void StateTransfer::give(const SendState& order, std::vector<std::span<const std
 std::optional<Snapshot> StateTransfer::on_message(const Envelope& message, Instant now,
                                                   Outbox& out) {
   Reader in(message.body);
-  // Every message but a chunk begins with the number of its transfer.
-  const auto transfer = in.get<uint32_t>();
+  const uint32_t transfer = message.kind == Kind::state_chunk ? 0 : in.get<uint32_t>();
   const bool is_of_copy = copy_ && copy_->transfer == transfer;
   switch (message.kind) {
     case Kind::state_offer:
@@ -122,9 +121,7 @@ void StateTransfer::serve_requests(Outbox& out) {
   for (auto& [node, request] : requests_) {
     const bool gives = giving_ && giving_->order.transfer == request.transfer;
     if (!gives && !(copy_ && copy_->transfer == request.transfer)) continue;
-    const size_t available = !gives                  ? copy_->received
-                             : giving_->ends.empty() ? 0
-                                                     : giving_->ends.back();
+    const size_t available = gives ? giving_->size : copy_->received;
     for (const size_t end = std::min(request.wanted, available); request.sent < end;) {
       const size_t count = std::min(chunk_bytes_, end - request.sent);
       out.send(node, Kind::state_chunk,

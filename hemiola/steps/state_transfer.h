@@ -7,7 +7,7 @@
 //   3. It asks its source for a window of the state at a time (Kind::state_wanted). The donor reads
 //      straight from its waiting program's memory, and a receiver passes on what has arrived.
 //   4. When all receivers have reported Kind::state_complete, the donor lets them free their
-//   copies.
+//      copies.
 #pragma once
 
 #include <cstddef>
@@ -49,7 +49,8 @@ class StateTransfer {
     SendState order;
     std::vector<std::span<const std::byte>> parts;
     std::vector<size_t> ends;  // of the parts
-    size_t complete = 0;       // receivers
+    uint64_t size = 0;
+    size_t complete = 0;  // receivers
   };
   struct Copy {
     uint32_t transfer = 0;

@@ -149,26 +149,23 @@ TEST(Standbys, A_machine_without_work_is_told_so_unless_it_is_the_faster_one) {
 }
 
 TEST(Standbys, A_member_whose_link_collapses_waits_until_it_has_recovered) {
-  for (const std::string scheme : {"", "diloco(10)"}) {
+  // DiLoCo can live with 0.2 Mbit/s.
+  const std::pair<std::string, double> cases[] = {{"", 0.2}, {"", 0.02}, {"diloco(10)", 0.02}};
+  for (const auto& [scheme, megabits] : cases) {
     for (const size_t victim : {0, 1, 2}) {
-      for (const double megabits : {0.2, 0.02}) {
-        SCOPED_TRACE(fmt::format("{} machine {} at {} Mbit/s", scheme, victim, megabits));
-        const FleetJob job{
-            .machines = {kNear, kNear, kNear},
-            .scheme = scheme,
-            .settings = {scheme.empty() ? "cluster.admit=helpful" : "sync.warm_start=0"}};
-        if (!scheme.empty() && megabits > 0.1) continue;  // that is still enough
-        UnequalFleet::run(job, [&](UnequalFleet& fleet) {
-          const double before = fleet.measure(15, 5);
-          fleet.set_bandwidth(victim, megabits * kMegabit);
-          fleet.settle();
-          for (const size_t m : {0, 1, 2}) EXPECT_EQ(fleet.takes_part(m), m != victim);
-          EXPECT_LT(fleet.measure(10, 5), 1.6 * before);
-          fleet.set_bandwidth(victim, 1000 * kMegabit);
-          fleet.measure(300, 5);
-          EXPECT_TRUE(fleet.takes_part(victim));
-        });
-      }
+      SCOPED_TRACE(fmt::format("{} machine {} at {} Mbit/s", scheme, victim, megabits));
+      FleetJob job{.machines = {kNear, kNear, kNear}, .scheme = scheme};
+      if (!scheme.empty()) job.settings = {"sync.warm_start=0"};
+      UnequalFleet::run(job, [&, megabits = megabits](UnequalFleet& fleet) {
+        const double before = fleet.measure(15, 5);
+        fleet.set_bandwidth(victim, megabits * kMegabit);
+        fleet.settle();
+        for (const size_t m : {0, 1, 2}) EXPECT_EQ(fleet.takes_part(m), m != victim);
+        EXPECT_LT(fleet.measure(10, 5), 1.6 * before);
+        fleet.set_bandwidth(victim, 1000 * kMegabit);
+        fleet.measure(300, 5);
+        EXPECT_TRUE(fleet.takes_part(victim));
+      });
     }
   }
 }

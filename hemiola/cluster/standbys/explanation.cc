@@ -80,10 +80,11 @@ std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
 }
 
 const char* override_text(Override override) {
-  return override == Override::setting    ? "of cluster.admit=all"
-         : override == Override::launcher ? "it is the launcher's (-n 0 would leave it out)"
-         : override == Override::memory   ? "the tables need its memory"
-                                          : "of --min-nodes";
+  return override == Override::setting ? "of cluster.admit=all"
+         : override == Override::launcher
+             ? "it is the launcher's (with --listen, -n 0 would leave it out)"
+         : override == Override::memory ? "the tables need its memory"
+                                        : "of --min-nodes";
 }
 
 // What else a standby's user should know.

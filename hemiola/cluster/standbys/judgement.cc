@@ -22,11 +22,6 @@ constexpr double kNoise = 1.05;
 // Beyond those for its micro-batches.
 constexpr double kRoundTripsPerStep = 2;
 
-double median(std::vector<double> values) {
-  std::ranges::sort(values);
-  return values[values.size() / 2];
-}
-
 bool contains(const Set& set, size_t machine) { return std::ranges::binary_search(set, machine); }
 
 Set without(Set set, size_t machine) {
@@ -84,6 +79,12 @@ class Judge {
     uint32_t nodes = 0;
     for (const size_t m : set) nodes += machine(m).nodes;
     return nodes;
+  }
+
+  // Why machine `m` takes part, given that it must.
+  Override override_of(size_t m) const {
+    return machine(m).override == Override::none ? fleet_.reason_for_min_nodes
+                                                 : machine(m).override;
   }
 
   // ---- The model. It takes whatever it does not know to be infinitely fast.
@@ -197,9 +198,8 @@ class Judge {
   // It stays all the same if the job cannot do without it. `staying` loses it otherwise.
   void reject(size_t m, const Set& better, Set& staying, Verdict verdict) {
     verdict.cause = cause_of(m, better);
-    verdict.override = machine(m).override;
-    if (verdict.override == Override::none && nodes_in(without(staying, m)) < fleet_.min_nodes)
-      verdict.override = fleet_.reason_for_min_nodes;
+    if (machine(m).override != Override::none || nodes_in(without(staying, m)) < fleet_.min_nodes)
+      verdict.override = override_of(m);
     verdict.outcome = verdict.override == Override::none ? Outcome::waits : Outcome::takes_part;
     if (verdict.outcome == Outcome::waits) std::erase(staying, m);
     verdicts_[m] = verdict;
@@ -281,10 +281,9 @@ class Judge {
       if (step_of(best) * kClearGain > fleet_.step) continue;
       for (const size_t m : present_) {
         if (contains(best, m)) continue;
-        const Override held = machine(m).override == Override::none ? fleet_.reason_for_min_nodes
-                                                                    : machine(m).override;
         verdicts_[m] = {obeys_overrides ? Outcome::waits : Outcome::takes_part, cause_of(m, best),
-                        obeys_overrides ? Override::none : held, fleet_.step, step_of(best)};
+                        obeys_overrides ? Override::none : override_of(m), fleet_.step,
+                        step_of(best)};
       }
       return !obeys_overrides;
     }
@@ -302,9 +301,7 @@ class Judge {
       const Machine& standby = machine(m);
       if (standby.override != Override::none || nodes < fleet_.min_nodes) {
         nodes += standby.nodes;
-        verdicts_[m] = {.outcome = Outcome::takes_part,
-                        .override = standby.override == Override::none ? fleet_.reason_for_min_nodes
-                                                                       : standby.override};
+        verdicts_[m] = {.outcome = Outcome::takes_part, .override = override_of(m)};
       } else if (may_try && !standby.link) {
         verdicts_[m] = {Outcome::needs_link};
       } else if (may_try) {
@@ -326,6 +323,11 @@ class Judge {
 };
 
 }  // namespace
+
+double median(std::vector<double> values) {
+  std::ranges::sort(values);
+  return values.empty() ? 0 : values[values.size() / 2];
+}
 
 std::vector<Verdict> judge(const Fleet& fleet) { return Judge(fleet).verdicts(); }
 

@@ -71,6 +71,8 @@ struct Verdict {
   bool is_measured = false;
 };
 
+double median(std::vector<double> values);  // 0 if there are none
+
 // Returns a verdict for each machine.
 std::vector<Verdict> judge(const Fleet& fleet);
 

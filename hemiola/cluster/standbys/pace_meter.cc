@@ -19,7 +19,7 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
   latest_at_ = now;
   if (!step.has_ended) return;
   last_step_ended_ = now;
-  if (step.is_warm_up || !open_since_) {
+  if (step.is_untypical || !open_since_) {
     open_ = {};
     open_steps_ = 0;
     open_since_ = now;

@@ -51,8 +51,7 @@ void Standbys::on_membership_changed(Instant now) {
       present.push_back(member.domain.machine);
   }
   const std::vector<MachineId> earlier = std::exchange(present_, present);
-  std::vector<double> steps = std::exchange(meter_, {}).samples();
-  std::ranges::sort(steps);
+  double before = median(std::exchange(meter_, {}).samples());
   probe_.reset();
   if (present == earlier) return;
 
@@ -65,12 +64,13 @@ void Standbys::on_membership_changed(Instant now) {
     has_trial = has_trial || (stays && machine.role == Role::on_trial);
     if (!stays) machine.role = Role::standby;
   }
-  double before = steps.empty() ? 0 : steps[steps.size() / 2];
   const bool has_new_leader = earlier.empty() || earlier[0] != present[0];
+  const bool has_same_second =
+      !has_new_leader && earlier.size() > 1 && present.size() > 1 && earlier[1] == present[1];
   for (auto& [id, record] : records_) {
     if (has_trial && record.machine.role == Role::on_trial) before = record.machine.step_without;
     if (has_new_leader) record.machine.link.reset();
-    record.machine.link_to_second.reset();
+    if (!has_same_second) record.machine.link_to_second.reset();
     record.is_invited = false;
     record.reversed_since.reset();
   }
@@ -88,7 +88,8 @@ void Standbys::on_membership_changed(Instant now) {
   }
 }
 
-void Standbys::on_step(const StepSample& step, Instant now) {
+void Standbys::on_step(StepSample step, Instant now) {
+  if (step.has_ended && std::exchange(has_probed_, probe_.has_value())) step.is_untypical = true;
   meter_.on_step(step, now);
   steps_ += step.has_ended ? step.fraction : 0;
   last_step_at_ = now;
@@ -168,8 +169,12 @@ std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Jo
 void Standbys::take_measurements(const Pace& pace, Instant now) {
   const bool has_changed = std::max(pace.seconds, step_of_links_) >
                            kChangedStep * std::min(pace.seconds, step_of_links_);
+  // The steps of a trial say nothing about the members' links.
+  const bool has_trial = std::ranges::any_of(
+      present_, [&](MachineId id) { return records_[id].machine.role == Role::on_trial; });
   const bool forgets_links =
-      has_changed && (step_of_links_ == 0 || (now - links_since_).seconds() >= kReviewSeconds);
+      has_changed && !has_trial &&
+      (step_of_links_ == 0 || (now - links_since_).seconds() >= kReviewSeconds);
   if (forgets_links) links_since_ = now, step_of_links_ = pace.seconds;
   Record* reviewed = nullptr;
   for (auto& [id, record] : records_) {
@@ -191,6 +196,7 @@ void Standbys::take_measurements(const Pace& pace, Instant now) {
 
 void Standbys::begin_probe(const std::vector<MachineId>& ids, size_t machine, bool is_from_second,
                            Instant now, Outbox& out) {
+  has_probed_ = true;
   probe_ = {ids[machine], is_from_second, records_[ids[is_from_second ? 1 : 0]].nodes[0],
             records_[ids[machine]].nodes[0], now};
   out.send(probe_->from, Kind::measure_link, LinkMeasured{probe_->to}.encode());

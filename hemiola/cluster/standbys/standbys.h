@@ -39,7 +39,7 @@ class Standbys {
       : options_(options), membership_(membership) {}
 
   void on_membership_changed(Instant now);
-  void on_step(const StepSample& step, Instant now);
+  void on_step(StepSample step, Instant now);
   void on_link_measured(NodeId from, const LinkMeasured& measured, Instant now);
   // Tells a new process if its machine is known to wait.
   void on_join(NodeId node, const Join& join, Outbox& out) const;
@@ -99,7 +99,8 @@ class Standbys {
   std::optional<Instant> last_step_at_;
   bool is_judging_ = false;
   std::optional<Probe> probe_;
-  Instant next_review_at_;  // of any standby
+  bool has_probed_ = false;  // during the current step, which that may have slowed
+  Instant next_review_at_;   // of any standby
   // When the members' links were last forgotten, and what a step took then.
   Instant links_since_;
   double step_of_links_ = 0;
