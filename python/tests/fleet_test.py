@@ -530,7 +530,7 @@ def test_a_machine_that_does_not_help_leaves_after_its_trial_and_waits(network, 
     verdict, = fleet.events("machine_judged")
     assert (verdict["machine"], verdict["takes_part"]) == ("standby", False)
     record = json.loads((fleet.run / "record.json").read_text())
-    assert [m["takes_part"] for m in record["run"]["machines"]] in ([True, False], [True])
+    assert [m["takes_part"] for m in record["run"]["machines"]] == [True, False]
 
 
 @pytest.mark.parametrize("end", ["vanishes", "leaves"])
