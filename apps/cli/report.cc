@@ -49,6 +49,7 @@ void print_diagnosis(const record::ReportedRun& run, std::ostream& out) {
   for (const std::string& line : first.evidence) out << "  " << line << "\n";
   if (!first.advice.empty()) out << "  " << first.advice << "\n";
   for (const std::string& line : diagnosis.incidents) out << line << "\n";
+  for (const std::string& line : diagnosis.machines) out << line << "\n";
 }
 
 // The run that the server shows. It may not have begun yet.

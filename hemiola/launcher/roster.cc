@@ -231,7 +231,8 @@ void Roster::admit_if_tested(Machine& machine) {
   machine.is_admitted = true;
   if (!processes_.empty() && slots() > max_nodes_) {
     notices_.push_back(
-        fmt::format("{} waits as a spare, because the job may have only {} nodes (--max-nodes)",
+        fmt::format("{} waits as a spare, because the job may have only {} nodes (--max-nodes), "
+                    "including those of standbys",
                     own.name, max_nodes_));
   }
 }

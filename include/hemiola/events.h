@@ -153,7 +153,7 @@ struct ReportWritten {
   std::string cause;             // the bottleneck, such as "slow_link" (record::Bottleneck)
   std::optional<uint32_t> node;  // the node that is the bottleneck, if a single one is
   // For people. `verdict` is the report's first sentence, which says what has limited the run's
-  // speed, and `incidents` are its sentences about nodes that failed, left or joined.
+  // speed, and `incidents` are its sentences about nodes that failed, left, joined or do not help.
   std::string verdict;
   std::vector<std::string> incidents;
 };

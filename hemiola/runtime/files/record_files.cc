@@ -149,10 +149,14 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
     if (facts_.state == record::RunFacts::State::failed && !has_run(folder_)) return;
     const record::Diagnosis diagnosis = record::diagnose(*run);
     const record::Finding& first = diagnosis.findings[0];
+    std::vector<std::string> lines = diagnosis.incidents;
+    for (const record::MachineFacts& machine : facts_.machines) {
+      if (!machine.problem.empty()) lines.push_back(machine.problem + ".");
+    }
     events_.emit(
         ReportWritten{fmt::format("{}/{}", folder_, record::kReportFile),
                       std::string(record::kBottleneckNames[static_cast<size_t>(first.cause)]),
-                      first.node, first.sentence, diagnosis.incidents});
+                      first.node, first.sentence, lines});
   } catch (const std::exception& error) {
     // If the run has failed, this is not a warning, so that the user sees only the run's own error.
     const bool has_failed =
