@@ -179,6 +179,7 @@ std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_t
     sample.is_untypical = will_rebalance;
     standbys_.on_step(sample, time);
   }
+  if (!options_.has_steps && !work_.is_training()) standbys_.on_pause(now);
   const bool may_change = options_.survives_failures && phase_ == Phase::running &&
                           !is_shutting_down() && !defers_departures_ && !planner_.is_blocked() &&
                           membership_.leaving.empty();

@@ -250,7 +250,8 @@ void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
   if (!out_of_range) {
     send_to_all(Kind::begin_sum, encode(outcome), out);
     sample_.work = {.micro_batches = outcome.micro_batches,
-                    .bytes = bytes_of_sum(options_, outcome)};
+                    .bytes = bytes_of_sum(options_, outcome),
+                    .is_warm_start = options_.local_work.overlaps};
     outcome_ = std::move(outcome);
     return report_step(scheduler_, false, now);
   }

@@ -224,6 +224,64 @@ TEST(Standbys, The_overrides_keep_a_harmful_machine_and_say_what_it_costs) {
   }
 }
 
+TEST(Standbys, A_good_machine_replaces_one_that_only_min_nodes_keeps) {
+  FleetMachine slow = kNewHome;
+  slow.comes_later = false;
+  UnequalFleet::run({.machines = {kNear, slow, kNewNear}, .settings = {"cluster.min_nodes=2"}},
+                    [](UnequalFleet& fleet) {
+                      fleet.settle();
+                      const double before = fleet.measure();
+                      fleet.add(2);
+                      fleet.settle();
+                      EXPECT_FALSE(fleet.takes_part(1));
+                      EXPECT_TRUE(fleet.takes_part(2));
+                      EXPECT_LT(fleet.measure(), before / 2);
+                    });
+}
+
+TEST(Standbys, A_link_that_has_collapsed_costs_a_minute_although_its_steps_still_end) {
+  UnequalFleet::run({.machines = {kNear, kNewNear}, .values = 500'000}, [](UnequalFleet& fleet) {
+    fleet.add(1);
+    fleet.measure(15, 5);
+    fleet.set_bandwidth(1, 1.2 * kMegabit);  // a step takes 20 s
+    fleet.measure(0, 4);
+    EXPECT_FALSE(fleet.takes_part(1));
+    EXPECT_EQ(fleet.generation(), 3u);
+    EXPECT_NE(fleet.verdicts.back().text.find("at 1."), std::string::npos)
+        << fleet.verdicts.back().text;
+  });
+}
+
+TEST(Standbys, A_long_evaluation_during_a_trial_does_not_cost_a_good_machine) {
+  for (const std::string scheme : {"", "gossip", "ssp(3)"}) {
+    const bool has_table = scheme == "ssp(3)";
+    const FleetJob job{.machines = {kNear, kNewNear},
+                       .scheme = scheme,
+                       .has_table = has_table,
+                       .evaluates_every = 5};
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.measure(0, 20);
+      fleet.add(1);
+      fleet.measure(0, 60);
+      EXPECT_EQ(fleet.generation(), 2u) << scheme << ": " << fleet.verdicts.at(0).text;
+    });
+  }
+}
+
+TEST(Standbys, A_machine_that_was_lost_is_probed_again_before_it_returns) {
+  UnequalFleet::run({.machines = {kNear, kNewNear}}, [](UnequalFleet& fleet) {
+    fleet.add(1);
+    fleet.measure(15, 5);
+    fleet.lose(1);
+    fleet.set_bandwidth(1, kMegabit);
+    fleet.measure(15, 5);
+    fleet.add(1);
+    fleet.measure(30, 5);
+    EXPECT_EQ(fleet.generation(), 3u);
+    EXPECT_EQ(fleet.verdicts.back().problem, "bandwidth");
+  });
+}
+
 TEST(Standbys, A_machine_that_is_hopeless_in_the_warm_start_takes_part_in_diloco) {
   const FleetJob job{.machines = {kNear, kNewHome},
                      .scheme = "diloco(10)",
@@ -232,8 +290,10 @@ TEST(Standbys, A_machine_that_is_hopeless_in_the_warm_start_takes_part_in_diloco
     fleet.add(1);
     const double before = fleet.measure(0, 25);
     EXPECT_FALSE(fleet.takes_part(1));
-    fleet.measure(80, 5);
+    EXPECT_NE(fleet.verdicts.at(0).text.find("sync.warm_start=0"), std::string::npos);
+    fleet.measure(0, 30);
     EXPECT_TRUE(fleet.takes_part(1));
+    fleet.measure(60, 5);
     EXPECT_LT(fleet.measure(), 0.55 * before);
   });
 }

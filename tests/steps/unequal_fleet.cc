@@ -142,6 +142,7 @@ void UnequalFleet::train(Run& run, size_t machine) {
     const std::span<const float> total = exact.is_local() ? gradient : exact.result(0);
     for (size_t i = 0; i < kChanging; ++i) weights[i] -= 0.1F * total[i];
     if (step == step_ends_.size()) step_ends_.push_back(world_->now());
+    evaluate_if_due(run, step);
     if (exact.is_local()) continue;
     const uint64_t hash = hash_bytes(std::as_bytes(std::span(weights).first(kChanging)));
     EXPECT_EQ(hashes.emplace(step, hash).first->second, hash) << "after step " << step;
@@ -164,7 +165,12 @@ void UnequalFleet::train_table(Run& run, size_t machine) {
       ++computed_[machine];
     }
     if (epoch == std::ssize(step_ends_)) step_ends_.push_back(world_->now());
+    evaluate_if_due(run, static_cast<uint64_t>(epoch));
   }
+}
+
+void UnequalFleet::evaluate_if_due(Run& run, uint64_t step) const {
+  if (job_.evaluates_every > 0 && step % job_.evaluates_every == 0) run.spend(15);
 }
 
 void UnequalFleet::after_event() {

@@ -35,7 +35,8 @@ struct FleetJob {
   std::vector<std::string> settings = {};
   steps::Tuning tuning = {};
   uint64_t seed = 1;
-  bool has_table = false;  // a "step" is then a pass over `micro_batches` blocks
+  bool has_table = false;        // a "step" is then a pass over `micro_batches` blocks
+  uint32_t evaluates_every = 0;  // steps; that takes 15 s
 };
 
 class UnequalFleet {
@@ -69,6 +70,7 @@ class UnequalFleet {
   std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> start_process(NodeId node);
   void train(Run& run, size_t machine);
   void train_table(Run& run, size_t machine);
+  void evaluate_if_due(Run& run, uint64_t step) const;
   void after_event();
 
   const FleetJob job_;

@@ -33,14 +33,43 @@ constexpr const char* kMoreMicroBatches =
     "accumulation)";
 
 std::string less_traffic(const StepWork& work) {
+  if (work.is_warm_start)
+    return "diloco sends far less after its warm start, which sync.warm_start=0 would skip";
   if (work.kind == StepWork::Kind::exact) return "the scheme diloco sends far less";
   return work.overlaps ? "longer rounds, as in diloco(120), send less"
                        : "sync.compress or the scheme diloco would send less";
 }
 
+// A link belongs to the junior of its two ends.
+Link link_of(const Fleet& fleet, size_t m) {
+  return fleet.machines[std::max<size_t>(m, 1)].link.value_or(Link{});
+}
+
+std::string bottleneck_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
+  const auto is_there = [](const Machine& machine) {
+    return machine.role != Machine::Role::standby;
+  };
+  const auto count = static_cast<size_t>(std::ranges::count_if(fleet.machines, is_there));
+  const auto rate_of = [&](size_t machine) { return link_of(fleet, machine).bytes_per_second; };
+  if (m < count) {
+    // A probe gets nothing through a link that the steps keep full.
+    const double sent =
+        fleet.work.bytes * static_cast<double>(count - 1) / static_cast<double>(count);
+    return rate_text(std::max(rate_of(m), sent / verdict.step_with));
+  }
+  // Each newcomer adds to the traffic of the members.
+  size_t slowest = m;
+  for (size_t other = 1; other < count; ++other) {
+    if (fleet.machines[other].link && 2 * rate_of(other) < rate_of(slowest)) slowest = other;
+  }
+  return slowest == m ? rate_text(rate_of(m))
+                      : fmt::format("the {} of {}", rate_text(rate_of(slowest)),
+                                    fleet.machines[slowest].name);
+}
+
 std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
   const Machine& machine = fleet.machines[m];
-  const Link link = fleet.machines[std::max<size_t>(m, 1)].link.value_or(Link{});
+  const Link link = link_of(fleet, m);
   const char* const unit = unit_of(fleet.work);
   const bool is_there = machine.role != Machine::Role::standby;
   const std::string with = human_seconds(verdict.step_with),
@@ -53,7 +82,7 @@ std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
   const NodeSpeed node = machine.speeds.empty() ? NodeSpeed{} : machine.speeds[0];
   switch (verdict.cause) {
     case Cause::bandwidth:
-      return fmt::format("at {} {}; {}", rate_text(link.bytes_per_second), steps,
+      return fmt::format("at {} {}; {}", bottleneck_of(fleet, m, verdict), steps,
                          less_traffic(fleet.work));
     case Cause::latency:
       return fmt::format(

@@ -189,7 +189,7 @@ class Judge {
     if (is_exact() && fleet_.work.micro_batches <= nodes_in(others))
       return Cause::few_micro_batches;
     if (update_of(machine(m)) >= computing(others)) return Cause::slow_update;
-    if (is_idle(machine(m))) return Cause::slow_compute;
+    if (is_idle(machine(m)) && speed_of(machine(m)) > 0) return Cause::slow_compute;
     return 2 * link.total() >= computing(others) - computing(all) ? of_link : Cause::no_gain;
   }
 
@@ -210,19 +210,26 @@ class Judge {
     const double before = machine(present_.back()).step_without;
     if (fleet_.is_overdue ? fleet_.step < 2 * before : fleet_.steps.size() < kFewestSamples) return;
     const auto is_on_trial = [&](size_t m) { return machine(m).role == Role::on_trial; };
+    if (fleet_.is_overdue) {
+      for (const size_t m : present_) {
+        if (is_on_trial(m) && !machine(m).link) return void(verdicts_[m] = {Outcome::needs_link});
+      }
+      // Local steps are also overdue while the program evaluates.
+      if (fleet_.work.kind == StepWork::Kind::local && model(present_) < 2 * before) return;
+    }
     Set members = present_, staying = present_;
     std::erase_if(members, is_on_trial);
     const double after = fleet_.is_overdue ? fleet_.step : median(fleet_.steps);
 
     const auto may_go = [&](size_t m) {
-      return is_on_trial(m) && machine(m).override == Override::none;
+      return (is_on_trial(m) || machine(m).is_stopgap) && machine(m).override == Override::none;
     };
     Set better =
         shrink(present_, may_go, fleet_.min_nodes, [&](const Set& set) { return model(set); });
     if (model(better) + unexplained_ > std::min(fleet_.step, before) / kNoise) better = present_;
-    std::erase_if(better, [&](size_t m) { return may_go(m) && is_idle(machine(m)); });
-    if (better.size() > members.size() && better != present_ &&
-        nodes_in(better) >= fleet_.min_nodes) {
+    std::erase_if(better,
+                  [&](size_t m) { return may_go(m) && is_on_trial(m) && is_idle(machine(m)); });
+    if (is_on_trial(better.back()) && better != present_ && nodes_in(better) >= fleet_.min_nodes) {
       for (const size_t m : present_) {
         if (!contains(better, m))
           reject(m, better, staying,
@@ -290,6 +297,12 @@ class Judge {
     return true;
   }
 
+  Set after_admitting(size_t newcomer) const {
+    const auto is_stopgap = [&](size_t m) { return m != newcomer && machine(m).is_stopgap; };
+    return shrink(with(present_, newcomer), is_stopgap, fleet_.min_nodes,
+                  [&](const Set& set) { return model(set); });
+  }
+
   void judge_standbys(bool may_try) {
     Set standbys;
     for (size_t m = present_.size(); m < fleet_.machines.size(); ++m) standbys.push_back(m);
@@ -306,7 +319,7 @@ class Judge {
         verdicts_[m] = {Outcome::needs_link};
       } else if (may_try) {
         // One that has been tried returns only if the job has become slower than it was with it.
-        const double step = std::max(model(with(present_, m)), standby.step_with);
+        const double step = std::max(model(after_admitting(m)), standby.step_with);
         const bool may_help =
             standby.step_with > 0 ? step * kClearGain < fleet_.step : step < median(fleet_.steps);
         verdicts_[m] = {may_help ? Outcome::takes_part : Outcome::waits,

@@ -19,6 +19,7 @@ constexpr double kEnoughSeconds = 0.2, kEnoughRoundTrips = 6;
 void LinkProbe::begin(NodeId peer, Instant now, Outbox& out) {
   result_ = {peer, kPatience.seconds()};
   pings_ = 0;
+  begun_at_ = now;
   send_burst(1, now, out);
 }
 
@@ -53,9 +54,11 @@ std::optional<LinkMeasured> LinkProbe::on_echo(const Envelope& echo, Instant now
 }
 
 std::optional<LinkMeasured> LinkProbe::on_tick(Instant now) {
-  if (!result_ || now - sent_at_ < kPatience) return std::nullopt;
-  result_->bytes_per_second = (echoes_ + 1) * double{kPieceBytes} / kPatience.seconds();
-  if (pings_ == 0) result_->round_trip = 0;
+  if (!result_ || now - begun_at_ < kPatience) return std::nullopt;
+  if (result_->bytes_per_second == 0) {  // no burst has come back, so the link is slow or full
+    result_->bytes_per_second = (echoes_ + 1) * double{kPieceBytes} / kPatience.seconds();
+    result_->round_trip = 0;
+  }
   return std::exchange(result_, std::nullopt);
 }
 

@@ -14,7 +14,7 @@ namespace hemiola::standbys {
 
 class LinkProbe {
  public:
-  // It gives up on a burst after this time, and reports the rate so far.
+  // It gives up after this time, and reports the rate so far.
   static constexpr Duration kPatience = seconds(10);
 
   // Abandons any earlier measurement.
@@ -30,7 +30,7 @@ class LinkProbe {
   uint32_t pings_ = 0;
   uint32_t burst_ = 0;  // its number, with which its messages begin
   uint32_t pieces_ = 0, echoes_ = 0;
-  Instant sent_at_, first_echo_at_;
+  Instant begun_at_, sent_at_, first_echo_at_;
 };
 
 }  // namespace hemiola::standbys

@@ -15,6 +15,7 @@ constexpr double kShortestOverdueSeconds = 10;
 
 void PaceMeter::on_step(const StepSample& step, Instant now) {
   if (latest_ && latest_->work.kind != step.work.kind) *this = {};
+  if (step.has_ended) last_overdue_step_ = samples_.empty() ? 0 : overdue_step(now);
   latest_ = step;
   latest_at_ = now;
   if (!step.has_ended) return;
@@ -34,8 +35,8 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
     open_.nodes[n].update_seconds += step.nodes[n].update_seconds;
     open_.nodes[n].micro_batches += step.nodes[n].micro_batches;
   }
-  if (++open_.steps % step.work.steps_per_round != 0 || now - *open_since_ < kShortestSample)
-    return;
+  const uint32_t round = step.nodes.size() == 1 ? 1 : step.work.steps_per_round;
+  if (++open_.steps % round != 0 || now - *open_since_ < kShortestSample) return;
   open_.seconds = (now - *std::exchange(open_since_, now)).seconds() / open_steps_;
   for (NodeSpeed& node : open_.nodes) {
     node.update_seconds /= open_steps_;
@@ -56,21 +57,34 @@ std::vector<double> PaceMeter::samples() const {
   return steps >= 3 ? seconds : std::vector<double>();
 }
 
+const Pace* PaceMeter::usual() const {
+  const auto latest = samples_.end() - std::min<ptrdiff_t>(std::ssize(samples_), 3);
+  return samples_.empty() ? nullptr
+                          : &*std::ranges::min_element(latest, samples_.end(), {}, &Pace::seconds);
+}
+
+double PaceMeter::overdue_step(Instant now) const {
+  const Pace* const pace = usual();
+  // Before an all-reduce the program may be evaluating, and before the first sample compiling.
+  if (latest_->has_ended && (!pace || latest_->work.kind == StepWork::Kind::exact)) return 0;
+  const double waited = (now - latest_at_).seconds();
+  const double least = waited / latest_->work.steps_per_round;
+  return waited > kShortestOverdueSeconds && (!pace || least > 2 * pace->seconds) ? least : 0;
+}
+
 std::optional<Pace> PaceMeter::pace(Instant now) const {
   if (!latest_) return std::nullopt;
-  std::optional<Pace> usual;
-  for (size_t age = 1; age <= std::min<size_t>(samples_.size(), 3); ++age) {
-    const Pace& sample = samples_[samples_.size() - age];
-    if (!usual || sample.seconds < usual->seconds) usual = sample;
+  if (const double least = std::max(overdue_step(now), last_overdue_step_); least > 0)
+    return Pace{latest_->work, usual() ? usual()->nodes : latest_->nodes, least};
+  if (samples().empty()) return std::nullopt;
+  Pace pace = *usual();
+  // A node may have had no work in one sample only because it was late.
+  for (size_t n = 0; n < pace.nodes.size(); ++n) {
+    double sum = 0;
+    for (const Pace& sample : samples_) sum += sample.nodes[n].micro_batches;
+    pace.nodes[n].micro_batches = sum / static_cast<double>(samples_.size());
   }
-  // Without a sample, only an all-reduce can be overdue, because nodes may still be compiling.
-  if (usual || !latest_->has_ended) {
-    const double waited = (now - (usual ? last_step_ended_ : latest_at_)).seconds();
-    const double least = waited / latest_->work.steps_per_round;
-    if (waited > kShortestOverdueSeconds && (!usual || least > 2 * usual->seconds))
-      return Pace{latest_->work, usual ? usual->nodes : latest_->nodes, least};
-  }
-  return samples().empty() ? std::nullopt : usual;
+  return pace;
 }
 
 bool PaceMeter::is_early_in_step(Duration tolerance, Instant now) const {

@@ -22,24 +22,30 @@ struct Pace {
 class PaceMeter {
  public:
   void on_step(const StepSample& step, Instant now);
+  void on_pause(Instant now) { latest_at_ = now; }
 
   // The seconds of a step in the latest samples. Empty until they cover three steps.
   std::vector<double> samples() const;
-  // The step that is overdue, or else the fastest of the last three samples, because an evaluation
-  // or a hiccup only ever makes one slower.
+  // The current or the previous step if it is overdue, or else the fastest of the last three
+  // samples, because an evaluation or a hiccup only ever makes one slower.
   std::optional<Pace> pace(Instant now) const;
   // Whether a step has just begun, so that a probe is unlikely to compete with its all-reduce.
   bool is_early_in_step(Duration tolerance, Instant now) const;
 
  private:
+  const Pace* usual() const;  // the shortest of the latest samples; null if there is none
+  // What the current step has taken at least, if it is overdue, and otherwise 0.
+  double overdue_step(Instant now) const;
+
   std::deque<Pace> samples_;
   std::optional<StepSample> latest_;
-  Instant latest_at_;
+  Instant latest_at_;  // or the latest pause
   // The sample in progress, as sums. It has not begun while the steps are warming up.
   Pace open_;
   double open_steps_ = 0;  // with StepSample::fraction
   std::optional<Instant> open_since_;
   Instant last_step_ended_;
+  double last_overdue_step_ = 0;  // the previous step, if it was overdue
 };
 
 }  // namespace hemiola::standbys

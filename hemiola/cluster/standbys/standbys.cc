@@ -20,8 +20,9 @@ constexpr double kReviewSeconds = 60, kCostFactor = 100;
 // A probe may cost the job a second.
 constexpr Duration kBetweenReviews = seconds(100);
 constexpr uint32_t kMostCountedDismissals = 4;
-// The members' links are measured again if the step has changed by this factor.
-constexpr double kChangedStep = 1.25;
+// The members' links are measured again if the step has changed by the first factor, but not more
+// than once a minute unless it has grown by the second.
+constexpr double kChangedStep = 1.25, kCollapse = 4;
 
 // An address begins with its machine's name.
 std::string machine_in(const std::string& address) { return address.substr(0, address.rfind('/')); }
@@ -34,6 +35,12 @@ Instant review_after(uint32_t dismissals, double cost, Instant now) {
 bool is_new_problem(const Verdict& verdict, const Verdict& earlier) {
   return verdict.cause != Verdict::Cause::none &&
          (verdict.outcome != earlier.outcome || earlier.cause == Verdict::Cause::none);
+}
+
+double share_of(const Machine& machine, const StepWork& work) {
+  double share = 0;
+  for (const NodeSpeed& node : machine.speeds) share += node.micro_batches / work.micro_batches;
+  return share;
 }
 
 void forget_measurements(Machine& machine) {
@@ -62,7 +69,10 @@ void Standbys::on_membership_changed(Instant now) {
     const bool stays = std::ranges::count(present, id) > 0;
     is_comparable = is_comparable && (stays || machine.role == Role::on_trial);
     has_trial = has_trial || (stays && machine.role == Role::on_trial);
-    if (!stays) machine.role = Role::standby;
+    if (stays) continue;
+    machine.role = Role::standby;
+    // It may have been lost because its link has collapsed.
+    if (records_[id].standing.verdict.outcome != Outcome::waits) forget_measurements(machine);
   }
   const bool has_new_leader = earlier.empty() || earlier[0] != present[0];
   const bool has_same_second =
@@ -99,6 +109,7 @@ void Standbys::on_step(StepSample step, Instant now) {
     forget_measurements(machine);
     machine.step_without = 0;
     if (machine.role == Role::on_trial) machine.role = Role::member;
+    record.standing = {};
   }
 }
 
@@ -169,18 +180,18 @@ std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Jo
 void Standbys::take_measurements(const Pace& pace, Instant now) {
   const bool has_changed = std::max(pace.seconds, step_of_links_) >
                            kChangedStep * std::min(pace.seconds, step_of_links_);
-  // The steps of a trial say nothing about the members' links.
+  // The ordinary steps of a trial say nothing about the members' links.
   const bool has_trial = std::ranges::any_of(
       present_, [&](MachineId id) { return records_[id].machine.role == Role::on_trial; });
-  const bool forgets_links =
-      has_changed && !has_trial &&
-      (step_of_links_ == 0 || (now - links_since_).seconds() >= kReviewSeconds);
+  const bool forgets_links = has_changed && (!has_trial || pace.steps == 0) &&
+                             (pace.seconds > kCollapse * step_of_links_ ||
+                              (now - links_since_).seconds() >= kReviewSeconds);
   if (forgets_links) links_since_ = now, step_of_links_ = pace.seconds;
   Record* reviewed = nullptr;
   for (auto& [id, record] : records_) {
     Machine& machine = record.machine;
     if (machine.role != Role::standby) machine.speeds.clear();
-    if (machine.role == Role::member && forgets_links)
+    if (machine.role != Role::standby && forgets_links)
       machine.link = machine.link_to_second = std::nullopt;
     const bool is_due = machine.role == Role::standby && machine.link && now >= record.review_at;
     if (is_due && (!reviewed || record.review_at < reviewed->review_at)) reviewed = &record;
@@ -235,13 +246,19 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
               .reason_for_min_nodes =
                   nodes_for_tables > options_.min_nodes ? Override::memory : Override::min_nodes,
               .steps = meter_.samples()};
-  if (const std::optional<Pace> pace = meter_.pace(now)) {
+  const std::optional<Pace> pace = meter_.pace(now);
+  if (pace) {
     take_measurements(*pace, now);
     fleet.work = pace->work;
     fleet.step = pace->seconds;
     fleet.is_overdue = pace->steps == 0;
   }
-  for (const MachineId id : ids) fleet.machines.push_back(records_[id].machine);
+  for (const MachineId id : ids) {
+    const Record& record = records_[id];
+    fleet.machines.push_back(record.machine);
+    fleet.machines.back().is_stopgap =
+        record.standing.verdict.override == fleet.reason_for_min_nodes;
+  }
   const std::vector<Verdict> verdicts = judge(fleet);
 
   if (probe_ && (now - probe_->since > LinkProbe::kPatience + LinkProbe::kPatience ||
@@ -266,9 +283,13 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
                                                            verdict.outcome == Outcome::waits));
     if (is_decided && is_confirmed(record, verdict, now))
       apply(fleet, verdicts, m, record, changes, now, out);
-    if (record.standing.verdict.outcome == Outcome::undecided) continue;
-    changes.standings.push_back(record.standing);
-    record.standing.is_news = false;
+    Standing& standing = record.standing;
+    const Outcome outcome = standing.verdict.outcome;
+    if (outcome == Outcome::undecided && (record.machine.role == Role::standby || !pace)) continue;
+    standing.machine = record.machine.name;
+    if (pace) standing.share = outcome == Outcome::waits ? 0 : share_of(record.machine, pace->work);
+    changes.standings.push_back(standing);
+    standing.is_news = false;
   }
   return changes;
 }
@@ -289,10 +310,6 @@ void Standbys::apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, s
   // A problem that was announced stays, because the model may not see what a trial has shown.
   if (standing.is_news || standing.verdict.cause == Verdict::Cause::none)
     standing.verdict = verdict;
-  standing.machine = machine.name;
-  standing.share = 0;
-  for (const NodeSpeed& node : machine.speeds)
-    standing.share += waits ? 0 : node.micro_batches / fleet.work.micro_batches;
 
   if (!waits) {
     machine.role = Role::member;

@@ -23,7 +23,7 @@
 
 namespace hemiola::standbys {
 
-// The latest decision about a machine.
+// The latest decision about a machine. There is none during its trial.
 struct Standing {
   std::string machine;
   Verdict verdict;
@@ -40,6 +40,8 @@ class Standbys {
 
   void on_membership_changed(Instant now);
   void on_step(StepSample step, Instant now);
+  // The program is between two loops over blocks, so no pass is overdue.
+  void on_pause(Instant now) { meter_.on_pause(now); }
   void on_link_measured(NodeId from, const LinkMeasured& measured, Instant now);
   // Tells a new process if its machine is known to wait.
   void on_join(NodeId node, const Join& join, Outbox& out) const;

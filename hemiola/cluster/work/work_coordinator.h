@@ -57,6 +57,7 @@ class WorkCoordinator {
   [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
 
   void note_training(uint32_t pass) { training_pass_ = pass; }
+  bool is_training() const { return training_pass_ == log_.pass(); }
   PassMeter::Samples take_samples() { return pass_meter_.take_samples(); }
 
   bool covers(const ReducePart& part) const { return reducer_.covers(part); }

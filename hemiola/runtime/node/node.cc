@@ -172,7 +172,7 @@ uint32_t Node::nodes_for_tables() {
 void Node::publish(const std::vector<standbys::Standing>& standings) {
   std::vector<record::MachineFacts> facts;
   for (const auto& [machine, verdict, share, text, is_news] : standings) {
-    const bool takes_part = verdict.outcome == standbys::Verdict::Outcome::takes_part;
+    const bool takes_part = verdict.outcome != standbys::Verdict::Outcome::waits;
     const bool has_problem = verdict.cause != standbys::Verdict::Cause::none;
     facts.push_back({machine, takes_part, share, verdict.step_with, verdict.step_without,
                      verdict.is_measured, has_problem ? text : ""});
