@@ -266,12 +266,8 @@ std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& po
     writing->files.push_back(std::make_shared<ShardFile>(writing->path + "/" + name, store_));
     ShardFile::send(writing->files[i], contents[i], background_);
   }
-  if (program_state) {
-    manifest.program_note = program_state->note;
-    writing->program_file =
-        std::make_shared<ProgramStateFile>(writing->path + "/" + program_state->file, store_);
-    ProgramStateFile::send(writing->program_file, program_state->parts, background_);
-  }
+  if (program_state)
+    writing->program_files.emplace(writing->path, *program_state, store_, background_);
   return writing;
 }
 
@@ -286,7 +282,7 @@ void Checkpoints::end_of_writing(Writing& writing) {
         manifest.tables[i].shards[0].file = file;
       }
     }
-    if (writing.program_file) manifest.program_file = writing.program_file->finish();
+    if (writing.program_files) writing.program_files->finish(manifest);
     if (writing.node == 0) {
       publish(writing);
     } else {

@@ -111,7 +111,7 @@ class Checkpoints {
     Manifest manifest;  // with the shards of this node, once they are written
     std::string path;
     std::vector<std::shared_ptr<ShardFile>> files;   // one per table, or one for all replicas
-    std::shared_ptr<ProgramStateFile> program_file;  // null without Point::program_state
+    std::optional<ProgramStateFiles> program_files;  // only with Point::program_state
     uint32_t node = 0;
     bool last = false;
   };

@@ -146,6 +146,7 @@ template <class F>
 void fields(F& f, ProgramStateOf& state) {
   fields(f, state.m.program_file);
   hex_field(f, "note", state.m.program_note);
+  f.maybe("grid", state.m.grid_file, !state.m.grid_file.name.empty());
 }
 
 struct RunOf {
@@ -288,6 +289,7 @@ std::vector<StoredFile> Manifest::files() const {
   }
   if (!known.name.empty()) files.push_back(known);
   if (!program_file.name.empty()) files.push_back(program_file);
+  if (!grid_file.name.empty()) files.push_back(grid_file);
   return files;
 }
 

@@ -13,7 +13,6 @@
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/storage/background.h"
 #include "hemiola/unstable/io/file_store.h"
-#include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
@@ -23,11 +22,13 @@ struct ProgramState {
   std::vector<std::span<const std::byte>> parts;  // the file's content, in order
   // Metadata, such as the step that training has reached. The manifest stores it uninterpreted.
   std::string note;
+  Bytes grid = {};  // of compressed steps; unless it is empty, it gets a file of its own
 };
 
 struct StoredProgramState {
   Bytes bytes;
   std::string note;
+  Bytes grid;
 };
 
 // Throws Error, which says which names are allowed.
@@ -39,30 +40,22 @@ std::optional<StoredProgramState> map_program_state(const std::string& folder,
                                                     const Manifest& manifest);
 
 // Writes a program's state in the background.
-class ProgramStateFile {
+class ProgramStateFiles {
  public:
-  ProgramStateFile(std::string path, const FileStore& store)
-      : path_(std::move(path)), store_(store) {}
-
-  // Returns when `parts` have passed into the bounded buffers of `background`, so a large state is
+  // Returns when the state has passed into the bounded buffers of `background`, so a large state is
   // never held twice.
-  static void send(const std::shared_ptr<ProgramStateFile>& file,
-                   std::span<const std::span<const std::byte>> parts, Background& background);
+  ProgramStateFiles(const std::string& folder, const ProgramState& state, const FileStore& store,
+                    Background& background);
 
-  // Run it on the background thread after send(). It syncs the file and renames it to `path`, or
-  // throws the Error of a failed write.
-  StoredFile finish();
+  // Run it after the background's work so far. It syncs the files, gives them their names and lists
+  // them in the manifest, or throws the Error of a failed write.
+  void finish(Manifest& manifest);
 
  private:
-  void write(std::span<const std::byte> bytes);
+  class File;
 
-  const std::string path_;
-  const FileStore& store_;
-  // Writes the file under its temporary name. Set from the first write until a failure or finish().
-  std::unique_ptr<Publisher> publisher_;
-  uint64_t bytes_ = 0;
-  uint32_t crc32_ = 0;
-  std::optional<Error> failure_;
+  std::shared_ptr<File> state_, grid_;
+  std::string note_;
 };
 
 }  // namespace hemiola

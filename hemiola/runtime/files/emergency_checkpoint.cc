@@ -100,12 +100,10 @@ bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFl
 }
 
 void write_state(const std::string& path, const ProgramState& state, Manifest& manifest) {
-  const auto file = std::make_shared<ProgramStateFile>(path + "/" + state.file, disk());
   Background writer(2, 1 << 20);
-  ProgramStateFile::send(file, state.parts, writer);
+  ProgramStateFiles files(path, state, disk(), writer);
   writer.wait();
-  manifest.program_file = file->finish();
-  manifest.program_note = state.note;
+  files.finish(manifest);
 }
 
 }  // namespace

@@ -120,6 +120,7 @@ struct Manifest {
   std::vector<EpochRecord> epochs;  // statistics of the finished epochs
   StoredFile program_file;          // the user program's state; has an empty name if there is none
   std::string program_note;         // opaque bytes that the program stored with that file
+  StoredFile grid_file;  // the state of compressed exact steps; may have an empty name too
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
