@@ -46,17 +46,13 @@ bool any_strict(const SyncOptions& o) {
   return o.strict || std::ranges::any_of(o.tables, [](auto& table) { return table.second.strict; });
 }
 
-void complete_compression(SyncOptions& o) {
+void complete_compression(SyncOptions& o, const Workload& workload) {
   const CodecRule& codec = o.average.codec;
   if (codec == CodecRule::Kind::none) return;
   if (o.averages()) return require_codec_fits(*o.scheme->average, codec);
   const std::string compress = codec.name();
   o.coding = parse_row_coding(compress);
-  if (o.scheme->shared) {
-    throw Error("sync.compress = \"" + compress +
-                "\" is for messages between nodes, but sync.scheme = \"shared\" has only one "
-                "node; leave it out");
-  }
+  if (!workload.may_take_exact_steps) require_nodes_for_compression(o);
   if (any_strict(o)) {
     throw Error("sync.compress = \"" + compress +
                 "\" sends a part of each update later, so the result would depend on the "
@@ -197,7 +193,7 @@ void declare(Settings& s, SyncOptions& o) {
       .from(0, 1e7);
   s.add("sync.compress", o.average.codec, parse_codec,
         "codec for messages between nodes: none, bf16, quantise(2|4|8); for replicas also "
-        "topk(SHARE), sign");
+        "topk(SHARE), sign; for exact steps only quantise(4|8)");
   declare(s, o.average);
 }
 
@@ -230,6 +226,13 @@ std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
 
 }  // namespace
 
+void require_nodes_for_compression(const SyncOptions& o) {
+  if (!o.scheme->shared || o.average.codec == CodecRule::Kind::none) return;
+  throw Error("sync.compress = \"" + o.average.codec.name() +
+              "\" is for messages between nodes, but sync.scheme = \"shared\" has only one "
+              "node; leave it out");
+}
+
 bool is_table_setting(std::string_view key) {
   return std::any_of(std::begin(kTableKeys), std::end(kTableKeys), [&](std::string_view name) {
     return key == name || (key.starts_with(name) && key[name.size()] == '.');
@@ -244,7 +247,7 @@ void complete(SyncOptions& o, const SyncContext& context) {
   } else {
     complete_tables(o, context);
   }
-  complete_compression(o);
+  complete_compression(o, context.workload);
   if (context.workload.needs_exact_sums) refuse_inexact(o, context.workload);
 }
 

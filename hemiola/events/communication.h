@@ -32,6 +32,7 @@ struct SyncMethod {
   bool has_exact_steps = false;
   std::optional<AverageRule> average = {};
   bool bounds_staleness = false;
+  bool could_compress = false;  // its exact steps
 };
 
 // `share` is the result of observe().

@@ -601,8 +601,12 @@ std::string Examination::advice_against_traffic() const {
   if (facts_.scheme.starts_with("diloco"))
     return "Try longer rounds, as in the scheme diloco(120).";
   if (facts_.dense_values > 0 && facts_.tables.empty()) {
-    return "Try a larger batch, or the scheme diloco, which sends far fewer bytes and does not "
-           "wait for them.";
+    const auto codec = facts_.settings.find("sync.compress");
+    const bool is_plain = codec != facts_.settings.end() && codec->second == "none";
+    return fmt::format(
+        "Try {}a larger batch, or the scheme diloco, which sends far fewer bytes and does not "
+        "wait for them.",
+        is_plain ? "sync.compress=\"quantise(8)\", " : "");
   }
   if (facts_.scheme.starts_with("async"))
     return "Try more examples in each step, or prefetch the rows of the next step.";

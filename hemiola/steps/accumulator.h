@@ -1,19 +1,26 @@
 // One node's sum of gradients in an exact step, and the step's result over all nodes.
 //
 // All tensors lie in one array, which the all-reduce cuts into chunks without regard to their
-// boundaries. It does not modify the node's own sum, so if a node fails in the middle of it, the
-// others need not compute their gradients again.
+// boundaries, but not within a block of the grid. It does not modify the node's own sum, so if a
+// node fails in the middle of it, the others need not compute their gradients again.
 //
-// Thread safety: the program's thread calls add(), result(tensor) and release_memory(), and the
-// event loop calls everything else. The protocol ensures that they never do so at the same time.
+// Under sync.compress the sums count units of the grid (grid.h). They travel packed without loss,
+// and the total is rounded once more, relative to the magnitude of each of its blocks.
+//
+// Thread safety: the program's thread calls add(), result(tensor) and release_memory(), and reads
+// the grid. The event loop calls everything else. The protocol ensures that they never do so at the
+// same time.
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <vector>
 
+#include "hemiola/steps/grid.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/options.h"
+#include "hemiola/steps/sum_kernels.h"
 
 namespace hemiola::steps {
 
@@ -29,17 +36,26 @@ class Accumulator {
 
   size_t size() const { return starts_.back(); }
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
+  bool is_compressed() const { return options_.bits > 0; }
+  Grid& grid() { return grid_; }
+  const Grid& grid() const { return grid_; }
+  // The first place at or after `position` where a chunk may end.
+  size_t end_of_chunk(size_t position) const;
+  // A sum goes to its owner, and a result comes back. See StepWork::bytes.
+  double traffic(const StepOutcome& outcome) const;
 
-  // Adds the gradient of one of the step's `terms` micro-batches. Tensors that are `averaged` are
+  // Adds the gradient of micro-batch `index` of the step's `terms`. Tensors that are `averaged` are
   // multiplied by `weight`. Returns each tensor's largest exponent after that multiplication.
   // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
-                            std::span<const Range> ranges, uint32_t terms);
+                            const OpenStep& open, uint32_t index, uint32_t terms);
   // In place of add(), a device may write the sums of the tensors that are marked.
   std::span<std::byte> sums() const { return {segment_.get(), size() * bytes_per_value()}; }
   void mark_summed(size_t tensor) { has_sum_[tensor] = true; }
   // Does not touch the values, because the next add() overwrites them.
   void clear();
+  // REQUIRES: it has the whole result of that step.
+  void commit(const StepOutcome& outcome) { grid_.commit({magnitudes(), grid_.blocks()}, outcome); }
   // Afterwards result() may still be read, but may hold zeros.
   void release_memory();
 
@@ -52,12 +68,20 @@ class Accumulator {
   // Refers to a chunk's sums in the segment of any node.
   Bytes sums_in(MappedSegment segment, Chunk chunk) const;
 
-  // Several threads may call the next three at once, for different chunks. `terms` are one or more
-  // sums of the same chunk.
-  void combine(std::span<const Bytes> terms, std::byte* total) const;
+  // Several threads may call the next four at once, for different chunks. `terms` are sums of the
+  // chunk as sums_in() returns them.
+
+  // The message for the chunk's owner. REQUIRES: there is a term.
+  Bytes partial_sum(Chunk chunk, std::span<const Bytes> terms, const StepOutcome& outcome) const;
   // Stores the total as the result. Averaged tensors are divided by the step's total weight.
-  void finish(Chunk chunk, std::span<const Bytes> terms, const StepOutcome& outcome,
-              std::span<const Range> ranges);
+  // Returns the message for take_result() if it `is_needed`, and nullopt if a partial sum is
+  // malformed.
+  std::optional<Bytes> finish(Chunk chunk, std::vector<Bytes> terms,
+                              std::span<const Bytes> partial_sums, const StepOutcome& outcome,
+                              const OpenStep& open, bool is_needed);
+  // Returns false if the message is malformed.
+  bool take_result(Chunk chunk, const Bytes& message, const StepOutcome& outcome,
+                   const OpenStep& open);
   void copy_result(const MappedSegment& from, Chunk chunk);
 
   // Fills a tensor's result with NaN if any contribution to it was not finite.
@@ -77,11 +101,40 @@ class Accumulator {
     constexpr size_t kCacheLine = 64;
     return (sums().size() + kCacheLine - 1) / kCacheLine * kCacheLine + chunk.first * sizeof(float);
   }
+  // They follow the result: for each block of the grid, the mean magnitude of its total.
+  size_t magnitudes_offset() const { return result_offset({size(), 0}); }
+  uint8_t* magnitudes() const {
+    return reinterpret_cast<uint8_t*>(segment_.get() + magnitudes_offset());
+  }
   // Calls visit(tensor, the part of the chunk that belongs to it).
   template <class Visit>
   void for_each_tensor_in(Chunk chunk, const Visit& visit) const;
+  // Calls visit(the block's number in the tensor, its values) for a part of a tensor.
+  template <class Visit>
+  void for_each_block_in(size_t tensor, Chunk part, const Visit& visit) const;
+
+  int add_rounded(size_t tensor, std::span<const float> values, float weight, const OpenStep& open,
+                  uint32_t index, uint32_t terms);
+  MutableBytes combine(Chunk chunk, std::span<const Bytes> terms) const;
+  size_t most_packed_bytes(Chunk chunk) const;
+  std::optional<Bytes> finish_compressed(Chunk chunk, std::span<const Bytes> terms,
+                                         std::span<const Bytes> partial_sums,
+                                         const StepOutcome& outcome, const OpenStep& open,
+                                         bool is_needed);
+  bool add_packed(Chunk chunk, const Bytes& message, const StepOutcome& outcome,
+                  uint64_t* total) const;
+  // Stores the sum of `terms`, which are in units of `unit`, as a part of a tensor's result.
+  void store(size_t tensor, Chunk part, SumTerms terms, double unit, const StepOutcome& outcome);
+  // Rounds and stores a part of a tensor's total, and packs it into `out` unless that is null.
+  std::byte* round_total(size_t tensor, Chunk part, uint64_t* total, const StepOutcome& outcome,
+                         const OpenStep& open, std::byte* out);
+  // The inverse. Returns the end of what it has read, or null if that is malformed.
+  const std::byte* take_rounded(size_t tensor, Chunk part, const std::byte* in,
+                                const std::byte* end, const StepOutcome& outcome,
+                                const OpenStep& open);
 
   const Options& options_;
+  Grid grid_;
   std::vector<size_t> starts_;  // the offset of each tensor, and the end of the last one
   // By tensor. If false, its part of sums() is left over from an earlier step and counts as zero.
   std::vector<bool> has_sum_;

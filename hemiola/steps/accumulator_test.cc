@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
 
 #include "hemiola/core/random.h"
 #include "hemiola/steps/sum_kernels.h"
@@ -26,11 +27,11 @@ std::vector<float> mean_of(const std::vector<std::vector<float>>& terms, Range r
   const auto count = static_cast<uint32_t>(terms.size());
   const Options options{{{"tensor", size}}};
   Accumulator accumulator(options);
-  for (const std::span<const float> term : terms)
-    accumulator.add({&term, 1}, 1, {&range, 1}, count);
+  const OpenStep open{.ranges = {range}};
+  for (const std::span<const float> term : terms) accumulator.add({&term, 1}, 1, open, 0, count);
   const Bytes sums = accumulator.sums_in(accumulator.segment(), {0, size});
   const StepOutcome outcome{count, {.weight = static_cast<double>(count)}, {1}};
-  accumulator.finish({0, size}, {&sums, 1}, outcome, {&range, 1});
+  accumulator.finish({0, size}, {sums}, {}, outcome, open, false);
   return {accumulator.result(0).begin(), accumulator.result(0).end()};
 }
 
@@ -76,7 +77,8 @@ TEST(Accumulator, Any_number_of_long_terms_is_combined) {
   for (std::vector<Bytes> terms; terms.size() < 6;) {
     for (size_t i = 0; i < term.size(); ++i) expected[i] += term[i] = random();
     terms.push_back(Bytes::copy_of(std::as_bytes(std::span(term))));
-    Accumulator(options).combine(terms, std::as_writable_bytes(std::span(total)).data());
+    const Bytes message = Accumulator(options).partial_sum({0, term.size()}, terms, {});
+    std::memcpy(total.data(), message.data(), message.size());
     ASSERT_EQ(total, expected) << terms.size();
   }
 }

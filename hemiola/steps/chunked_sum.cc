@@ -1,11 +1,12 @@
 #include "hemiola/steps/chunked_sum.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 namespace hemiola::steps {
 namespace {
+
+constexpr size_t kChunksPerEvent = 32;
 
 // A small model is spread over all nodes, but chunks have a minimum size so that the overhead per
 // message does not dominate.
@@ -30,11 +31,11 @@ NodeId ChunkedSum::delegate_of(uint32_t number, size_t machine) const {
   return nodes[number / machines_.count() % nodes.size()];
 }
 
-void ChunkedSum::begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes,
-                       Instant now, Outbox& out) {
+void ChunkedSum::begin(const StepOutcome& outcome, OpenStep open, bool contributes, Instant now,
+                       Outbox& out) {
   require_well_formed(!step_.outcome);
   step_.outcome = outcome;
-  step_.ranges = std::move(ranges);
+  step_.open = std::move(open);
   step_.contributes[self_] = contributes;
   if (contributes && tuning_.sabotage != Sabotage::keeps_stale_sums) {
     accumulator_.zero_missing_sums(outcome);
@@ -83,8 +84,8 @@ void ChunkedSum::on_timer(Instant now, Outbox& out) {
   const bool all_are_ready = step_.contributes.size() > machines_.neighbours().size();
   if (!all_are_ready && tuning_.sabotage != Sabotage::ignores_late_neighbours) return;
 
-  begin_chunks(out);
-  if (finish_owned_chunks(out) || copy_from_neighbour(out)) wake(now, out);
+  const bool has_begun = begin_chunks(out);
+  if (finish_owned_chunks(out) || copy_from_neighbour(out) || has_begun) wake(now, out);
   const bool has_slice = step_.first_unfinished == step_.slice.size() ||
                          tuning_.sabotage == Sabotage::offers_slice_early;
   if (has_slice && !std::exchange(step_.has_offered_slice, true)) {
@@ -93,14 +94,16 @@ void ChunkedSum::on_timer(Instant now, Outbox& out) {
 }
 
 void ChunkedSum::plan() {
-  for (size_t first = 0; first < accumulator_.size(); first += chunk_values_) {
-    const Chunk chunk{first, std::min(chunk_values_, accumulator_.size() - first)};
+  for (size_t first = 0, end = 0; first < accumulator_.size(); first = end) {
+    end = accumulator_.end_of_chunk(first + chunk_values_);
+    const Chunk chunk{first, end - first};
     if (!accumulator_.has_sums_in(chunk, *step_.outcome)) continue;
     const auto number = static_cast<uint32_t>(step_.chunks.size());
     if (delegate_of(number, machines_.own()) == self_) step_.slice.push_back(number);
     step_.chunks.push_back(chunk);
   }
   step_.has_result.resize(step_.chunks.size());
+  step_.bytes_sent.resize(step_.chunks.size());
 }
 
 std::vector<Bytes> ChunkedSum::sums_of_machine(Chunk chunk) const {
@@ -113,49 +116,54 @@ std::vector<Bytes> ChunkedSum::sums_of_machine(Chunk chunk) const {
   return terms;
 }
 
-void ChunkedSum::begin_chunks(Outbox& out) {
+bool ChunkedSum::begin_chunks(Outbox& out) {
   std::vector<Addition> additions;
-  size_t bytes = 0;
-  const size_t end = std::min(step_.slice.size(), step_.first_unfinished + window());
-  while (step_.first_unbegun < end) {
+  size_t bytes = 0, unpacked = 0;  // to read, and to send at most
+  const size_t first = step_.first_unbegun;
+  const auto has_room = [&] {
+    return step_.bytes_in_flight + unpacked < tuning_.window_bytes ||
+           step_.first_unbegun < step_.first_unfinished + machines_.count();
+  };
+  while (step_.first_unbegun < std::min(step_.slice.size(), first + kChunksPerEvent) &&
+         has_room()) {
     const uint32_t number = step_.slice[step_.first_unbegun++];
     std::vector<Bytes> terms = sums_of_machine(step_.chunks[number]);
-    const NodeId owner = owner_of(number);
-    if (owner == self_) {
+    if (owner_of(number) == self_) {
       step_.owned.push_back({number, std::move(terms)});
       continue;
     }
-    step_.awaited[owner].push_back(number);
+    Addition& addition = additions.emplace_back(number, std::move(terms));
+    const size_t count = addition.terms.size(), size = count > 0 ? addition.terms[0].size() : 0;
+    unpacked += size;
     // A neighbour's sums cannot be lent, because its generation may end before this node's.
-    if (terms.empty() || (terms.size() == 1 && step_.contributes[self_])) {
-      out.send(owner, Kind::partial_sum, terms.empty() ? Bytes() : terms[0]);
+    if (count == 0 || (count == 1 && step_.contributes[self_] && !accumulator_.is_compressed())) {
+      addition.message = count == 0 ? Bytes() : addition.terms[0];
     } else {
-      const size_t size = terms[0].size();
-      bytes += terms.size() * size;
-      additions.push_back({number, std::move(terms), MutableBytes(size)});
+      bytes += count * size;
     }
   }
   parallel_for_(additions.size(), bytes, [&](size_t i, size_t) {
-    accumulator_.combine(additions[i].terms, additions[i].message->data());
+    auto& [number, terms, partial_sums, message] = additions[i];
+    if (!message) message = accumulator_.partial_sum(step_.chunks[number], terms, *step_.outcome);
   });
-  for (auto& [number, terms, message] : additions) {
-    out.send(owner_of(number), Kind::partial_sum, std::move(*message).freeze());
+  for (auto& [number, terms, partial_sums, message] : additions) {
+    step_.awaited[owner_of(number)].push_back(number);
+    step_.bytes_in_flight += step_.bytes_sent[number] = message->size();
+    out.send(owner_of(number), Kind::partial_sum, std::move(*message));
   }
+  return step_.first_unbegun > first;
 }
 
 // Moves partial sums into the terms of the first owned chunk, and returns whether it has all.
 bool ChunkedSum::gather_first_owned() {
   Addition& first = step_.owned.front();
-  const size_t size = step_.chunks[first.number].count * accumulator_.bytes_per_value();
   for (size_t& machine = step_.machines_in_first_owned; machine < machines_.count(); ++machine) {
     if (machine == machines_.own()) continue;
     std::list<Bytes>& received = step_.received[delegate_of(first.number, machine)];
     if (received.empty()) return false;
-    require_well_formed(received.front().empty() || received.front().size() == size);
-    if (!received.front().empty()) first.terms.push_back(std::move(received.front()));
+    if (!received.front().empty()) first.partial_sums.push_back(std::move(received.front()));
     received.pop_front();
   }
-  require_well_formed(!first.terms.empty());
   step_.machines_in_first_owned = 0;
   return true;
 }
@@ -163,25 +171,23 @@ bool ChunkedSum::gather_first_owned() {
 bool ChunkedSum::finish_owned_chunks(Outbox& out) {
   std::vector<Addition> additions;
   size_t bytes = 0;
-  for (; !step_.owned.empty() && gather_first_owned(); step_.owned.pop_front()) {
-    auto& [number, terms, message] = additions.emplace_back(std::move(step_.owned.front()));
-    bytes += terms.size() * terms[0].size();
-    // The result cannot be lent, because the program may change it while it is being resent.
-    if (machines_.count() > 1) message.emplace(step_.chunks[number].count * sizeof(float));
+  for (; additions.size() < kChunksPerEvent && !step_.owned.empty() && gather_first_owned();
+       step_.owned.pop_front()) {
+    const Addition& addition = additions.emplace_back(std::move(step_.owned.front()));
+    bytes += (addition.terms.size() + addition.partial_sums.size()) *
+             step_.chunks[addition.number].count * accumulator_.bytes_per_value();
   }
   parallel_for_(additions.size(), bytes, [&](size_t i, size_t) {
-    auto& [number, terms, message] = additions[i];
-    const Chunk chunk = step_.chunks[number];
-    accumulator_.finish(chunk, terms, *step_.outcome, step_.ranges);
-    if (message) std::memcpy(message->data(), accumulator_.result(chunk).data(), message->size());
+    auto& [number, terms, partial_sums, message] = additions[i];
+    message = accumulator_.finish(step_.chunks[number], std::move(terms), partial_sums,
+                                  *step_.outcome, step_.open, machines_.count() > 1);
   });
-  for (auto& [number, terms, message] : additions) {
+  for (auto& [number, terms, partial_sums, message] : additions) {
+    require_well_formed(message.has_value());
     mark_finished(number);
-    if (!message) continue;
-    const Bytes body = std::move(*message).freeze();
     for (size_t machine = 0; machine < machines_.count(); ++machine) {
       if (machine == machines_.own()) continue;
-      out.send(delegate_of(number, machine), Kind::summed_chunk, body);
+      out.send(delegate_of(number, machine), Kind::summed_chunk, *message);
     }
   }
   return !additions.empty();
@@ -190,9 +196,8 @@ bool ChunkedSum::finish_owned_chunks(Outbox& out) {
 void ChunkedSum::on_summed_chunk(NodeId owner, const Bytes& values) {
   std::list<uint32_t>& awaited = step_.awaited[owner];
   require_well_formed(!awaited.empty());
-  const std::span<float> result = accumulator_.result(step_.chunks[awaited.front()]);
-  require_well_formed(values.size() == result.size_bytes());
-  std::memcpy(result.data(), values.data(), values.size());
+  require_well_formed(
+      accumulator_.take_result(step_.chunks[awaited.front()], values, *step_.outcome, step_.open));
   mark_finished(awaited.front());
   awaited.pop_front();
 }
@@ -200,7 +205,8 @@ void ChunkedSum::on_summed_chunk(NodeId owner, const Bytes& values) {
 void ChunkedSum::mark_finished(uint32_t number) {
   step_.has_result[number] = true;
   size_t& first = step_.first_unfinished;
-  while (first < step_.slice.size() && step_.has_result[step_.slice[first]]) ++first;
+  for (; first < step_.slice.size() && step_.has_result[step_.slice[first]]; ++first)
+    step_.bytes_in_flight -= step_.bytes_sent[step_.slice[first]];
 }
 
 bool ChunkedSum::copy_from_neighbour(Outbox& out) {
@@ -208,7 +214,7 @@ bool ChunkedSum::copy_from_neighbour(Outbox& out) {
   const NodeId neighbour = step_.slices_to_copy.front();
   std::vector<Chunk> chunks;
   uint32_t& number = step_.next_to_copy;
-  for (; number < step_.chunks.size() && chunks.size() < window(); ++number) {
+  for (; number < step_.chunks.size() && chunks.size() < kChunksPerEvent; ++number) {
     if (delegate_of(number, machines_.own()) == neighbour) chunks.push_back(step_.chunks[number]);
   }
   const MappedSegment& segment = machines_.neighbours().at(neighbour);

@@ -6,12 +6,12 @@
 //   1. A node tells its neighbours that they may read its sums (Kind::sums_ready).
 //   2. A delegate adds its machine's sums, and sends them to the owner (Kind::partial_sum, which is
 //      empty if the machine has computed nothing).
-//   3. The owner sends the total to all delegates as floats (Kind::summed_chunk).
+//   3. The owner sends the total to all delegates (Kind::summed_chunk).
 //   4. A node tells its neighbours when it has the result of its slice (Kind::slice_ready). They
 //      copy it, and say so (Kind::slice_copied).
 //
-// Nodes go through their slices in order, so messages hold nothing but values. A node is at most
-// max(Tuning::window, machines) chunks ahead of its first missing result, which bounds all buffers.
+// Nodes go through their slices in order, so messages hold nothing but values. A node sends at most
+// Tuning::window_bytes ahead of its first missing result, which bounds all buffers.
 //
 // A node has finished only when nobody reads its memory any more. A removed node that reads the
 // values of a later generation therefore never sees its step committed.
@@ -41,12 +41,11 @@ class ChunkedSum {
   // Call this when the generation starts.
   void start(Outbox& out) { machines_.start(out); }
   // `contributes` says whether this node's sums contain any micro-batch of this step.
-  void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Instant now,
-             Outbox& out);
+  void begin(const StepOutcome& outcome, OpenStep open, bool contributes, Instant now, Outbox& out);
   // Other nodes may begin earlier, so this may be called before begin().
   void on_message(const Envelope& message, Instant now, Outbox& out);
   // Does the arithmetic for all messages so far, so that there is enough for several threads, but
-  // for at most a window of chunks, so that heartbeats are not held up.
+  // for a bounded number of chunks, so that heartbeats are not held up.
   void on_timer(Instant now, Outbox& out);
 
   // Returns true once for each begin(), when the accumulator has the whole result.
@@ -57,13 +56,14 @@ class ChunkedSum {
   struct Addition {
     uint32_t number = 0;
     std::vector<Bytes> terms = {};
-    std::optional<MutableBytes> message = {};
+    std::vector<Bytes> partial_sums = {};  // of other machines
+    std::optional<Bytes> message = {};
   };
 
   // The state of one step's all-reduce.
   struct Progress {
     std::optional<StepOutcome> outcome;  // set by begin()
-    std::vector<Range> ranges;
+    OpenStep open;
     std::map<NodeId, bool> contributes;  // of this machine's nodes whose sums are ready
 
     bool is_planned = false;
@@ -71,6 +71,8 @@ class ChunkedSum {
     std::vector<bool> has_result;  // by number, within the slice
     std::vector<uint32_t> slice;
     size_t first_unbegun = 0, first_unfinished = 0;  // in the slice
+    std::vector<size_t> bytes_sent;                  // by number
+    size_t bytes_in_flight = 0;                      // of the chunks between those two
 
     std::map<NodeId, std::list<uint32_t>> awaited;  // results, by owner
     std::map<NodeId, std::list<Bytes>> received;    // partial sums, by sender
@@ -85,13 +87,12 @@ class ChunkedSum {
 
   NodeId delegate_of(uint32_t number, size_t machine) const;
   NodeId owner_of(uint32_t number) const { return delegate_of(number, number % machines_.count()); }
-  size_t window() const { return std::max<size_t>(tuning_.window, machines_.count()); }
   void wake(Instant now, Outbox& out);
   void plan();
   std::vector<Bytes> sums_of_machine(Chunk chunk) const;
-  void begin_chunks(Outbox& out);
   bool gather_first_owned();
-  // These two return whether there was anything to do.
+  // These three return whether there was anything to do.
+  bool begin_chunks(Outbox& out);
   bool finish_owned_chunks(Outbox& out);
   bool copy_from_neighbour(Outbox& out);
   void on_summed_chunk(NodeId owner, const Bytes& values);

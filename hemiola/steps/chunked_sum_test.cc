@@ -1,5 +1,6 @@
 // Delivers the messages and timers of the all-reduce in random orders. A node computes its sums
-// only just before it begins, and overwrites its memory as soon as it has finished.
+// only just before it begins, and overwrites its memory as soon as it has finished. Compressed sums
+// are compared with those of a lone node.
 #include "hemiola/steps/chunked_sum.h"
 
 #include <gtest/gtest.h>
@@ -12,14 +13,21 @@
 namespace hemiola::steps {
 namespace {
 
+const StepOutcome kOutcome{8, {.weight = 1}, {133, 133}};
+
 class RandomAllReduce {
  public:
   RandomAllReduce(uint64_t seed, Sabotage sabotage) : random_(seed) {
-    options_ = {.tensors = {{"a", 1 + random_.below(300), false}, {"b", 70, false}},
-                .precision = seed % 2 ? SumPrecision::fixed64 : SumPrecision::float32,
+    options_ = {.tensors = {{"a", 1 + random_.below(300), random_.chance(0.7)},
+                            {"b", 70, random_.chance(0.5)}},
+                .precision = seed % 4 ? SumPrecision::fixed64 : SumPrecision::float32,
+                .bits = seed % 4 < 2    ? 0u
+                        : seed % 4 == 2 ? 8u
+                                        : 4u,
                 .tuning = {.chunk_values = 1 + random_.below(80),
-                           .window = static_cast<uint32_t>(1 + random_.below(4)),
+                           .window_bytes = 1 + random_.below(2000),
                            .sabotage = sabotage}};
+    alone_.emplace(options_);
     const auto count = static_cast<uint32_t>(1 + random_.below(7));
     const uint64_t machines = 1 + random_.below(4);
     for (NodeId id{0}; id.value < count; ++id.value) {
@@ -54,6 +62,8 @@ class RandomAllReduce {
 
   bool step_is_correct() {
     std::vector<float> expected(nodes_[0].accumulator.size());
+    const OpenStep open{.step = steps_++, .ranges = std::vector<Range>(2)};
+    alone_->clear();
     for (NodeId id{0}; id.value < nodes_.size(); ++id.value) {
       // A node has gradients for no tensor, for the first, or for both.
       const uint64_t used = id.value == 0 ? 2 : random_.below(3);
@@ -65,13 +75,21 @@ class RandomAllReduce {
           expected[at++] += value;
         }
       }
+      const auto add_to = [=](Accumulator& sum) {
+        sum.add(std::vector<std::span<const float>>{tensors[0], tensors[1]}, 1, open, id.value, 8);
+      };
+      add_to(*alone_);
       post(id, id, [=](Node& node, Outbox& out) {
-        const std::vector<Range> ranges(2);
         node.accumulator.clear();
-        node.accumulator.add(std::vector<std::span<const float>>{tensors[0], tensors[1]}, 1, ranges,
-                             8);
-        node.sum.begin({.micro_batches = 8, .largest = {1, 1}}, ranges, used > 0, {}, out);
+        add_to(node.accumulator);
+        node.sum.begin(kOutcome, open, used > 0, {}, out);
       });
+    }
+    if (alone_->is_compressed()) {
+      const Chunk all{0, expected.size()};
+      alone_->finish(all, {alone_->sums_in(alone_->segment(), all)}, {}, kOutcome, open, false);
+      alone_->commit(kOutcome);
+      std::ranges::copy(alone_->result(all), expected.begin());
     }
     while (!links_.empty()) deliver_one();
     return std::ranges::all_of(
@@ -96,12 +114,15 @@ class RandomAllReduce {
     if (!node.sum.take_finished()) return;
     const auto result = node.accumulator.result(Chunk{0, node.accumulator.size()});
     node.result.assign(result.begin(), result.end());
+    node.accumulator.commit(kOutcome);
     std::ranges::fill(result, 0.5F);
     std::ranges::fill(node.accumulator.sums(), std::byte{0x44});
   }
 
   Random random_;
   Options options_;
+  std::optional<Accumulator> alone_;
+  uint64_t steps_ = 0;
   SimulatedMemory::Segments segments_;
   std::deque<Node> nodes_;
   std::map<std::pair<NodeId, NodeId>, std::deque<Action>> links_;

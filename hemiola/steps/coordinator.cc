@@ -11,14 +11,6 @@ namespace {
 // A node that always arrives late may never be measured.
 constexpr uint32_t kMostWarmUpSteps = 8;
 
-// See StepWork::bytes. A sum goes to its owner, and a float comes back.
-double bytes_of_sum(const Options& options, const StepOutcome& outcome) {
-  double values = 0;
-  for (size_t t = 0; t < options.tensors.size(); ++t)
-    values += has_sum(outcome.largest[t]) ? static_cast<double>(options.tensors[t].size) : 0;
-  return values * (options.precision == SumPrecision::fixed64 ? 12 : 8);
-}
-
 }  // namespace
 
 void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now) {
@@ -40,8 +32,10 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
   is_warm_ = steps_ended_ >= (are_measured ? least : kMostWarmUpSteps);
 }
 
-Coordinator::Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster)
+Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
+                         std::vector<NodeId> names, ClusterLink cluster)
     : options_(options),
+      accumulator_(accumulator),
       nodes_(static_cast<uint32_t>(names.size())),
       cluster_(std::move(cluster)),
       meeting_(std::move(names)),
@@ -244,14 +238,18 @@ void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
                           options_.tuning.sabotage != Sabotage::ignores_overflow;
   std::optional<size_t> out_of_range;
   for (size_t tensor = 0; has_ranges && !out_of_range && tensor < open_.ranges.size(); ++tensor) {
-    if (!open_.ranges[tensor].fits(outcome.largest[tensor], outcome.micro_batches))
+    const Exponent largest = outcome.largest[tensor];
+    const bool has_fallen = accumulator_.grid().has_fallen(tensor, largest, open_) &&
+                            options_.tuning.sabotage != Sabotage::ignores_fall;
+    if (has_fallen || !open_.ranges[tensor].fits(largest, outcome.micro_batches))
       out_of_range = tensor;
   }
   if (!out_of_range) {
     send_to_all(Kind::begin_sum, encode(outcome), out);
     sample_.work = {.micro_batches = outcome.micro_batches,
-                    .bytes = bytes_of_sum(options_, outcome),
-                    .is_warm_start = options_.local_work.overlaps};
+                    .bytes = accumulator_.traffic(outcome),
+                    .is_warm_start = options_.local_work.overlaps,
+                    .could_compress = options_.could_compress};
     outcome_ = std::move(outcome);
     return report_step(scheduler_, false, now);
   }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
+#include "hemiola/steps/accumulator.h"
 #include "hemiola/steps/local_planner.h"
 #include "hemiola/steps/meeting.h"
 #include "hemiola/steps/options.h"
@@ -32,8 +33,10 @@ struct ClusterLink {
 
 class Coordinator {
  public:
-  // `options` must outlive this. `names` holds, by rank, the node numbers for errors and logs.
-  Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster);
+  // The first two arguments must outlive this. `names` holds, by rank, the node numbers for errors
+  // and logs.
+  Coordinator(const Options& options, const Accumulator& accumulator, std::vector<NodeId> names,
+              ClusterLink cluster);
 
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_timer(Instant now, Outbox& out);
@@ -51,7 +54,7 @@ class Coordinator {
   void advance(Instant now, Outbox& out);
   void open_scheduler(Instant now);
   StepOutcome outcome_of_reports() const;
-  // The step is repeated with new ranges if a gradient did not fit its fixed-point range.
+  // The step is repeated with new ranges if a gradient did not fit its range or the grid.
   void begin_sum_or_repeat(Instant now, Outbox& out);
   void commit(Instant now, Outbox& out);
   // Completes sample_ with the estimates of the scheduler or the planner, and passes it on.
@@ -60,6 +63,7 @@ class Coordinator {
   void fail(StepsFailed failure, Outbox& out);
 
   const Options& options_;
+  const Accumulator& accumulator_;  // of this node, for its grid
   const uint32_t nodes_;
   const ClusterLink cluster_;
   Meeting meeting_;

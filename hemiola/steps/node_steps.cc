@@ -6,6 +6,14 @@
 #include "hemiola/device_sum.h"
 #include "hemiola/error.h"
 
+namespace hemiola {
+
+static_assert(DeviceSum::kBlockValues == steps::kBlockValues);
+
+std::span<const float> DeviceSum::dither() { return steps::dither_table(); }
+
+}  // namespace hemiola
+
 namespace hemiola::steps {
 
 const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
@@ -17,12 +25,12 @@ const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
   const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
   return added.emplace_back(
       index, what.examples, weight, what.values,
-      device ? add_on_device(what, weight, micro_batches)
-             : accumulator.add(what.tensors, weight, open.ranges, micro_batches));
+      device ? add_on_device(what, weight, index, micro_batches)
+             : accumulator.add(what.tensors, weight, open, index, micro_batches));
 }
 
 std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double weight,
-                                               uint32_t terms) {
+                                               uint32_t index, uint32_t terms) {
   std::vector<Exponent> largest(what.tensors.size(), kUnused);
   std::vector<DeviceSum::Factors> factors(what.tensors.size());
   for (size_t t = 0; t < factors.size(); ++t) {
@@ -34,6 +42,11 @@ std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double 
     largest[t] = static_cast<Exponent>(bits >> 23 & 0xff);
     if (largest[t] == kNotFinite) {
       factors[t].scale = std::numeric_limits<float>::quiet_NaN();
+    } else if (accumulator.grid().covers(t)) {
+      const Grid::Units units = accumulator.grid().units(t, open, terms);
+      for (size_t block = 0; block < blocks_for(options.tensors[t].size); ++block)
+        factors[t].block_scales.push_back(power_of_two(-units.of_terms(block)));
+      factors[t].phase = dither_phase(open.step, index, t);
     } else if (options.precision == SumPrecision::fixed64) {
       factors[t].scale = static_cast<float>(1 / open.ranges[t].unit(terms));
     }

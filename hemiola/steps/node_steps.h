@@ -5,7 +5,7 @@
 //
 // - It calls add() between an accepted claim and its report.
 // - It uses the result after the commit of a step, until it asks to begin the next step.
-// - It reads `open` when it saves its state.
+// - It reads `open` and the grid when it saves its state.
 #pragma once
 
 #include <map>
@@ -58,7 +58,8 @@ struct NodeSteps {
   std::map<uint64_t, Share> shares;
 
  private:
-  std::vector<Exponent> add_on_device(const Contribution& what, double weight, uint32_t terms);
+  std::vector<Exponent> add_on_device(const Contribution& what, double weight, uint32_t index,
+                                      uint32_t terms);
 };
 
 }  // namespace hemiola::steps

@@ -24,6 +24,8 @@ enum class Sabotage : uint8_t {
   forgets_plans,        // after a membership change, local steps are planned a second time
   keeps_revoked_lease,  // a node adds leased micro-batches that the leader has taken back
   copies_state_to_each,  // the donor sends its state to each new node itself
+  forgets_grid,          // a new node gets the model without the state of the grid
+  ignores_fall,  // a step is not repeated if its gradients have become too small for the grid
   // With sums on a device:
   repeats_onto_old_sum,  // the sum is not cleared when a step is repeated
   sums_before_download,  // the all-reduce does not wait for the download
@@ -43,9 +45,10 @@ enum class Sabotage : uint8_t {
 struct Tuning {
   size_t chunk_values = size_t{32} << 10;        // most values in an all-reduce message
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
-  // How many messages of the all-reduce may be in flight at once. A job
-  // with many nodes may exceed this, so that there is at least one for each node.
-  uint32_t window = 32;
+  // How much of its partial sums a node sends ahead of the results: what 1 Gbit/s carries in a
+  // round trip of 270 ms. A job with many machines may exceed this, so that each has a chunk to
+  // work on.
+  size_t window_bytes = size_t{32} << 20;
   // Leases are sized so that the leader makes an assignment at about this interval, however many
   // nodes there are.
   Duration time_between_assignments = microseconds(300);
@@ -58,6 +61,8 @@ enum class Rounds : uint8_t { need_nobody, need_each_node_sometimes, need_all_no
 struct Options {
   std::vector<SummedTensor> tensors;
   SumPrecision precision = SumPrecision::fixed64;
+  uint32_t bits = 0;            // of sync.compress, which needs SumPrecision::fixed64; 0 without it
+  bool could_compress = false;  // see StepWork
   Tuning tuning = {};
   // Of the averaging scheme, for local steps.
   StepWork local_work = {.kind = StepWork::Kind::local};

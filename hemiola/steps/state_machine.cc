@@ -15,7 +15,8 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
            steps.accumulator),
       transfer_(self, steps.options.tuning) {
   steps.is_receiving_state = false;
-  if (self == kLeader) coordinator_.emplace(steps.options, members, std::move(cluster));
+  if (self == kLeader)
+    coordinator_.emplace(steps.options, steps.accumulator, members, std::move(cluster));
 }
 
 void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -114,7 +115,10 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
 
 void StepStateMachine::on_open_step(OpenStep open) {
   require_well_formed(open.ranges.size() == steps_.options.tensors.size());
-  if (open.step > steps_.open.step && steps_.uncommitted) steps_.committed = *steps_.uncommitted;
+  if (open.step > steps_.open.step && steps_.uncommitted) {
+    steps_.committed = *steps_.uncommitted;
+    steps_.accumulator.commit(steps_.committed);
+  }
   if (open.step != steps_.open.step || open.repeats != steps_.open.repeats) {
     steps_.accumulator.clear();
     steps_.added.clear();
@@ -133,7 +137,8 @@ void StepStateMachine::on_begin_sum(StepOutcome outcome, Instant now, Outbox& ou
   outcome_of_sum_ = std::move(outcome);
   if (steps_.added.empty() || !steps_.device) {
     begin_all_reduce(now, out);
-  } else if (is_alone_ || steps_.options.tuning.sabotage == Sabotage::never_downloads) {
+  } else if ((is_alone_ && !steps_.accumulator.is_compressed()) ||
+             steps_.options.tuning.sabotage == Sabotage::never_downloads) {
     outcome_of_sum_.totals.is_on_device = true;
     report_result(out);
   } else {
@@ -147,7 +152,7 @@ void StepStateMachine::report_result(Outbox& out) {
 }
 
 void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
-  sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), now, out);
+  sum_.begin(outcome_of_sum_, steps_.open, !steps_.added.empty(), now, out);
 }
 
 void StepStateMachine::on_assignment(Assignment assignment, Instant now) {
@@ -182,6 +187,13 @@ void StepStateMachine::on_plan(const LocalStepPlan& plan) {
 void StepStateMachine::keep_received_state(Outbox& out) {
   if (!received_ || !knows_open_step_) return;
   steps_.snapshot = std::exchange(received_, std::nullopt);
+  Bytes& state = steps_.snapshot->state;
+  Grid& grid = steps_.accumulator.grid();
+  require_well_formed(state.size() >= grid.state().size());
+  const size_t of_program = state.size() - grid.state().size();
+  if (steps_.options.tuning.sabotage != Sabotage::forgets_grid)
+    grid.load(state.span().subspan(of_program));
+  state = state.slice(0, of_program);
   steps_.has_model = true;
   out.send(kLeader, Kind::state_received, {});
 }
@@ -235,8 +247,10 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
 }
 
 bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
-  if (!is_giving_)
+  if (!is_giving_) {
+    call.parts.push_back(steps_.accumulator.grid().state().span());
     transfer_.give(*std::exchange(state_request_, std::nullopt), call.parts, call.note, out);
+  }
   is_giving_ = transfer_.is_giving();
   return !is_giving_;
 }

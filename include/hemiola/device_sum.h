@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <span>
+#include <vector>
 
 namespace hemiola {
 
@@ -18,7 +19,15 @@ class DeviceSum {
   struct Factors {
     float weight = 0;  // 0 if the tensor is to be skipped
     float scale = 1;   // a power of two that is constant within a sum, or NaN if the result is NaN
+    // If these are set, as under sync.compress, value i of the tensor adds instead
+    // rint((v * weight) * block_scales[i / kBlockValues] + dither()[(phase + i) %
+    // dither().size()]).
+    std::vector<float> block_scales = {};
+    size_t phase = 0;
   };
+  static constexpr size_t kBlockValues = 64;
+  static std::span<const float> dither();  // a constant table
+
   // Adds the current micro-batch, after clearing all sums if it `is_first`. It is called within
   // contribute() if the micro-batch counts, with an entry for each tensor.
   virtual void add(std::span<const Factors> factors, bool is_first) = 0;

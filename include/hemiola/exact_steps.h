@@ -19,6 +19,10 @@
 // A contribution must depend only on the model and on the numbers of its epoch, step and
 // micro-batch, because any worker may compute it again. Exactly one of these computations counts.
 //
+// With the setting sync.compress = "quantise(8)" or "quantise(4)", the contributions to averaged
+// tensors are rounded so that they take about that many bits on the network. The result then
+// depends on that setting, but still not on the workers.
+//
 // Under an averaging scheme the same loops take local steps. While is_local() is true, a worker
 // updates its model with the gradient of its own micro-batches (it may get none) instead of
 // result(). Every worker still goes through every step. All models become their mean at the end of
@@ -124,8 +128,9 @@ struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;
   std::vector<double> values;
-  // The job's only node has summed on a device, so nothing was downloaded, and result() has no
-  // valid values. A result is sum * (1.0 / scale / weight), without the weight unless `averaged`.
+  // The job's only node has summed on a device without sync.compress, so nothing was downloaded,
+  // and result() has no valid values. A result is sum * (1.0 / scale / weight), without the weight
+  // unless `averaged`.
   bool is_on_device = false;
 };
 

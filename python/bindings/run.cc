@@ -195,6 +195,8 @@ void bind_device_link(nb::module_& m, nb::class_<PythonWorker>& worker) {
         const nb::gil_scoped_release released;
         self.link->write(offset, buffer.bytes());
       });
+  m.def("dither",
+        [] { return nb::bytes(DeviceSum::dither().data(), DeviceSum::dither().size_bytes()); });
   worker.def("device_link", [](Self self, nb::object add) {
     return SharedDeviceLink{self.device_link(std::move(add))};
   });

@@ -185,11 +185,16 @@ std::shared_ptr<DeviceLink> PythonWorker::device_link(nb::object add) {
                                               bool is_first) {
         call_back([&] {
           nb::list weights, scales;
-          for (const auto& [weight, scale] : factors) {
+          nb::dict grids;
+          for (const auto& [weight, scale, block_scales, phase] : factors) {
+            const auto bytes = std::as_bytes(std::span(block_scales));
+            if (!bytes.empty())
+              grids[nb::int_(weights.size())] =
+                  nb::make_tuple(nb::bytes(bytes.data(), bytes.size()), phase);
             weights.append(weight);
             scales.append(scale);
           }
-          function(weights, scales, is_first);
+          function(weights, scales, grids, is_first);
         });
       });
 }

@@ -43,16 +43,18 @@ def test_in_one_process():
     assert Job("-m", "pytest", "--basetemp=cases", FOLDER / "cases.py").wait() == 0
 
 
-def test_a_killed_leader_a_join_a_failed_device_and_a_resume_leave_the_bits_of_a_solo_run():
-    [alone] = results_of("with_faults", "none")
-    job = Job(PROGRAM, "with_faults", "faults", nodes="gpu", options=["--verbose", "--out", "run"])
+@pytest.mark.parametrize("compress", ["none", "quantise(8)"])
+def test_a_killed_leader_a_join_a_failed_device_and_a_resume_leave_the_bits_of_a_solo_run(compress):
+    [alone] = results_of("with_faults", "none", compress)
+    job = Job(PROGRAM, "with_faults", "faults", compress, nodes="gpu",
+              options=["--verbose", "--out", "run"])
     os.symlink(job._events, "events.jsonl")
     job.wait_until(Path("ready_to_stop").exists)
     assert job.events("nodes_changed")[-1]["nodes_lost"] == 2
     job.signal(signal.SIGKILL)
     job.wait()
     wait_until(lambda: not processes_in_this_folder())
-    assert_one_on_each_device(results_of("with_faults", "resumed", nodes="gpu",
+    assert_one_on_each_device(results_of("with_faults", "resumed", compress, nodes="gpu",
                                          options=["--resume", "run"]), alone)
 
 

@@ -1,5 +1,6 @@
 """PyTorch jobs on real processes that fail. Imports are slow, so each job covers several cases."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -77,6 +78,25 @@ def test_two_workers_that_restart_from_a_checkpoint_match_a_single_process(alone
     assert code == 0, output
     assert events("run_started")[-1]["resumed_from"]
     assert outcome() == (*alone, 2)
+
+
+def test_with_compression_the_same_faults_leave_the_bits_of_a_single_process(alone, monkeypatch):
+    monkeypatch.setenv("HEMIOLA_SETTINGS", "sync.compress=quantise(4)")
+    outcomes = {}
+    for plan in ("alone", "chaos", "restart"):
+        Path(plan).mkdir()
+        with contextlib.chdir(plan):
+            if plan == "restart":
+                assert launch(2, plan)[0] == -9
+                wait_until(lambda: not processes_in_this_folder())
+                Path("resumed").touch()
+            code, output = launch({"alone": 1, "chaos": 5, "restart": 3}[plan], plan,
+                                  "--resume=auto")
+            assert code == 0, output
+            outcomes[plan] = outcome()[:2]
+    assert outcomes["alone"] == outcomes["chaos"] == outcomes["restart"] != alone
+    result, _ = outcomes["alone"]
+    assert result["accuracy"] > 0.6 and result["scale"] == alone[0]["scale"]
 
 
 def test_three_hosts_that_lose_node_0_match_a_single_process(alone):

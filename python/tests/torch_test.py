@@ -169,6 +169,44 @@ def test_every_kind_of_parameter_gets_the_gradient_of_the_whole_batch(join, prec
     assert model.sparse.weight.grad.coalesce().indices().tolist() == [[0, 3, 7, 9, 11]]
 
 
+@pytest.mark.parametrize("compress, error", [("quantise(8)", 0.03), ("quantise(4)", 0.4)])
+def test_compression_rounds_the_gradients_but_not_the_buffers(join, compress, error):
+    model = nn.Sequential(nn.Linear(64, 128, bias=False), nn.BatchNorm1d(128))
+    plain, data = copy.deepcopy(model), torch.randn(96, 64)
+    for step in join(model, compress=compress).loader(data, 32, 32, shuffle=False):
+        plain.zero_grad()
+        for x in step:
+            for each in (model, plain):
+                each(x).sin().mean().backward()
+        ours, theirs = model[0].weight.grad, plain[0].weight.grad
+        assert error / 10 < (ours - theirs).norm() / theirs.norm() < error
+    torch.testing.assert_close(model[1].running_var, plain[1].running_var)
+
+
+@pytest.mark.parametrize("options, message", [
+    ({"compress": "bf16"}, "choose \"quantise"), ({"compress": "quantise(2)"}, "choose \"quantise"),
+    ({"compress": "quantise(8)", "precision": "float32"}, "leave the precision out")])
+def test_a_compression_that_exact_steps_lack_is_refused(join, options, message):
+    with pytest.raises(hemiola.Error, match=message):
+        join(nn.Linear(1, 1), **options)
+
+
+def test_a_resume_may_change_the_compression_and_says_so(capfd):
+    for epochs, (compress, is_new) in enumerate([(None, False), ("quantise(8)", True),
+                                                 ("quantise(8)", False), ("quantise(4)", True),
+                                                 (None, True)], 1):
+        model = nn.Linear(100, 1)
+        optimizer = torch.optim.SGD(model.parameters(), 0.01)
+        with hemiola.torch.join(model, optimizer, folder="run", resume="auto",
+                                compress=compress) as run:
+            for _ in run.epochs(epochs):
+                for step in run.loader(torch.ones(8, 100), 4, 2):
+                    for x in step:
+                        model(x).square().mean().backward()
+                    optimizer.step()
+        assert ("sync.compress is now" in "".join(capfd.readouterr())) == is_new, epochs
+
+
 def test_step_weights_give_the_mean_over_tokens_even_if_a_micro_batch_has_none(join):
     model = nn.Embedding(5, 5)
     plain = copy.deepcopy(model)

@@ -63,24 +63,35 @@ class ExactCheckpoints : public testing::Test {
     return config;
   }
 
+  void stop_again_and_again(const Training& training) {
+    for (int attempt = 0; attempt < 20; ++attempt) {
+      std::stop_source stop;
+      Config config = job(1 + attempt % 3, attempt > 0);
+      config.settings = settings_for(training);
+      config.stop = stop.get_token();
+      Training stopping = training;
+      stopping.after_step = [&](hemiola::Run&, uint64_t, float&) { stop.request_stop(); };
+      const Job stopped = run_job(config, stopping);
+      if (!stopped.error) {
+        EXPECT_GE(attempt, 3);
+        return expect_same_as_one_worker(stopped, training);
+      }
+      ASSERT_EQ(stopped.error, ErrorCode::interrupted);
+      for (const Observations& seen : stopped.seen)
+        EXPECT_EQ(first_difference(seen, train_alone(training)), "");
+    }
+    FAIL() << "the job makes no progress";
+  }
+
   TempFolder folder_;
 };
 
 TEST_F(ExactCheckpoints, A_job_that_is_stopped_again_and_again_resumes_on_any_number_of_nodes) {
-  for (int attempt = 0; attempt < 20; ++attempt) {
-    std::stop_source stop;
-    Config config = job(1 + attempt % 3, attempt > 0);
-    config.stop = stop.get_token();
-    const Job stopped = run_job(
-        config,
-        Training{.after_step = [&](hemiola::Run&, uint64_t, float&) { stop.request_stop(); }});
-    if (!stopped.error) {
-      EXPECT_GE(attempt, 3);
-      return expect_same_as_one_worker(stopped, {});
-    }
-    ASSERT_EQ(stopped.error, ErrorCode::interrupted);
-  }
-  FAIL() << "the job makes no progress";
+  stop_again_and_again({});
+}
+
+TEST_F(ExactCheckpoints, So_does_one_with_compression) {
+  stop_again_and_again({.compress = "quantise(4)"});
 }
 
 TEST_F(ExactCheckpoints, A_job_resumes_in_mid_epoch_from_a_checkpoint_requested_in_a_step) {
@@ -105,34 +116,38 @@ struct TroubledJob {
     config.writes_files = config.simulation.checkpoints = true;
     config.stop = stop.get_token();
     config.scheme = std::array{"", "", "gossip", "diloco(2)", "local(2)"}[seed % 5];
+    training = {.scheme = config.scheme, .compress = seed % 5 == 1 ? "quantise(8)" : ""};
   }
 
   Job run(const std::function<void(hemiola::Run&)>& trouble) {
     const auto victim = static_cast<int>(random.below(static_cast<uint64_t>(config.nodes)));
-    return run_job(config, {.scheme = config.scheme,
-                            .after_step = [&](hemiola::Run& run, uint64_t steps, float&) {
-                              if (run.id() == victim && steps == step) trouble(run);
-                            }});
+    Training troubled = training;
+    troubled.after_step = [&](hemiola::Run& run, uint64_t steps, float&) {
+      if (run.id() == victim && steps == step) trouble(run);
+    };
+    config.settings = settings_for(training, config.settings);
+    return run_job(config, troubled);
   }
 
   void expect_to_resume_near_the_trouble() {
     config.resume = config.folder;
-    config.settings.clear();
+    config.settings = settings_for(training);
     config.stop = {};
     config.nodes = 1 + static_cast<int>(random.below(3));
-    const Job resumed = run_job(config, {.scheme = config.scheme});
+    const Job resumed = run_job(config, training);
     ASSERT_EQ(resumed.error, std::nullopt);
     if (!config.scheme.empty()) {
       EXPECT_LT(resumed.seen.front().last_error, 37 / 2.0);  // half that of the untrained model
       return;
     }
-    expect_same_as_one_worker(resumed, {});
+    expect_same_as_one_worker(resumed, training);
     EXPECT_FALSE(resumed.seen.front().hashes.contains("step " + std::to_string(step - 1)));
   }
 
   Random random;
   uint64_t step = 3 + random.below(7);
   TempFolder folder;
+  Training training;
   std::stop_source stop;
   Config config = quiet_job(2 + static_cast<int>(random.below(3)));
 };
@@ -171,7 +186,8 @@ TEST(TroubledJobs, A_hung_node_and_no_other_is_removed_at_the_limit_and_not_befo
       int finished = 0;
       for (const Observations& seen : done.seen) {
         finished += seen.hashes.contains("the end");
-        EXPECT_EQ(job.config.scheme.empty() ? first_difference(seen, train_alone({})) : "", "");
+        EXPECT_EQ(
+            job.config.scheme.empty() ? first_difference(seen, train_alone(job.training)) : "", "");
       }
       EXPECT_EQ(finished, job.config.nodes - reaches_limit);
     }

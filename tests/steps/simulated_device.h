@@ -50,8 +50,12 @@ class SimulatedDevice : public DeviceSum {
       Tensor& tensor = tensors_[t];
       if (factors[t].weight == 0) continue;
       tensor.scale = factors[t].scale;
+      const auto& [weight, scale, block_scales, phase] = factors[t];
       for (size_t i = 0; i < tensor.size; ++i) {
-        const float term = tensor.values[i] * factors[t].weight * tensor.scale;
+        float term = tensor.values[i] * weight * scale;
+        if (!block_scales.empty())
+          term = std::rint(term * block_scales[i / kBlockValues] +
+                           dither()[(phase + i) % dither().size()]);
         if (!(std::abs(term) < 0x1p63F)) continue;  // the step will be repeated
         sums_[tensor.first + i] += static_cast<uint64_t>(static_cast<int64_t>(term));
       }

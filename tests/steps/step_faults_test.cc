@@ -124,19 +124,19 @@ class FaultyJob {
   }
 
   Config config() {
-    return {
-        .nodes = static_cast<int>(nodes_),
-        .scheme = training_.scheme,
-        .settings = {"cluster.max_nodes=" + std::to_string(kMaxNodes), "cluster.hang_limit_s=60"},
-        .writes_files = false,
-        .output = {.quiet = true, .log = nullptr},
-        .listener =
-            [this](const RunEvent& event) {
-              if (const auto* end = std::get_if<RunFinished>(&event))
-                was_stopped_ |= end->ended_early;
-            },
-        .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
-        .simulation = {.ns_per_example = 1e6}};
+    return {.nodes = static_cast<int>(nodes_),
+            .scheme = training_.scheme,
+            .settings = settings_for(training_, {"cluster.max_nodes=" + std::to_string(kMaxNodes),
+                                                 "cluster.hang_limit_s=60"}),
+            .writes_files = false,
+            .output = {.quiet = true, .log = nullptr},
+            .listener =
+                [this](const RunEvent& event) {
+                  if (const auto* end = std::get_if<RunFinished>(&event))
+                    was_stopped_ |= end->ended_early;
+                },
+            .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
+            .simulation = {.ns_per_example = 1e6}};
   }
 
   // The links are slow enough that a large share of the faults hits a sum, a commit or a transfer.
@@ -215,7 +215,7 @@ class FaultyJob {
                            .joins_later = process.instance > nodes_,
                            .steps = {.chunk_values = 8,
                                      .state_chunk_bytes = 48,
-                                     .window = 2,
+                                     .window_bytes = 128,
                                      .time_between_assignments = time_between_assignments_,
                                      .sabotage = sabotage_},
                            .host = {.memory = draw_shared_memory()}}});
@@ -293,6 +293,37 @@ TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) 
   EXPECT_GT(tally.kills, all_seeds.size() / 2);
   EXPECT_GT(tally.joins, all_seeds.size() / 2);
   EXPECT_GT(tally.duplicates, all_seeds.size());
+}
+
+TEST(StepFaults, So_it_is_with_compression) {
+  for (const std::string compress : {"quantise(8)", "quantise(4)"}) {
+    const Training training{.compress = compress};
+    const Observations expected = train_alone(training);
+    ASSERT_EQ(expected.violation, "");
+    const Seeds all_seeds = seeds(100, 3'000);
+    Tally tally;
+    for (const uint64_t seed : all_seeds) {
+      const std::string replay_hint = replay(seed);
+      FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, training);
+      ASSERT_EQ(job.with_devices().with_machines().run(expected, tally), "")
+          << compress << ", " << replay_hint;
+    }
+    if (all_seeds.size() < 100) continue;
+    EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
+    EXPECT_GT(tally.joins, all_seeds.size() / 2);
+  }
+}
+
+TEST(StepFaults, Each_defect_in_keeping_the_grid_is_caught) {
+  const Training training{.compress = "quantise(8)"};
+  const Observations expected = train_alone(training);
+  for (const Sabotage sabotage : {Sabotage::forgets_grid, Sabotage::ignores_fall}) {
+    Tally tally;
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 50 && !is_caught; ++seed)
+      is_caught = !FaultyJob(seed, sabotage, false, training).run(expected, tally).empty();
+    EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
+  }
 }
 
 // Regression test: a node went on to the next step, and waited there for nodes that had finished.

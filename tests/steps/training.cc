@@ -15,15 +15,29 @@
 namespace hemiola::test {
 namespace {
 
-constexpr size_t kWeights = 37, kRareWeights = 5;
-constexpr uint64_t kStepWithSpike = 6;
-enum Tensor : size_t { kDense, kCounts, kRare };
+constexpr size_t kWeights = 37, kRareWeights = 5, kWideValues = 200;
+constexpr uint64_t kStepWithSpike = 6, kStepWithFall = 4, kStepWithoutWide = 3;
+enum Tensor : size_t { kDense, kCounts, kRare, kWide };
 
 struct Model {
   std::array<float, kWeights> weights{}, momentum{};
   std::array<float, kRareWeights> rare{};
   float learning_rate = 0.1F;
 };
+
+double size_of_wide(uint64_t step) {
+  return step == kStepWithSpike ? 1e5 : step == kStepWithFall ? 1e-3 : 1;
+}
+
+std::vector<float> wide_gradient(uint64_t step, uint32_t index) {
+  Random random(mix(step, index, kWide));
+  if (step == kStepWithoutWide || (index > 0 && random.chance(0.2))) return {};
+  std::vector<float> gradient(kWideValues);
+  for (size_t i = 0; i < kWideValues; ++i)
+    gradient[i] =
+        static_cast<float>(size_of_wide(step) * random.uniform(0.5, 1.5) * (i < 64 ? 1 : 0.1));
+  return gradient;
+}
 
 class Trainer {
  public:
@@ -63,9 +77,10 @@ class Trainer {
   std::span<const std::byte> bytes() const { return std::as_bytes(std::span(&model_, 1)); }
 
   ExactModel declaration() {
-    return {.tensors = {{"dense", kWeights},
-                        {"counts", training_.micro_batches, false},
-                        {"rare", kRareWeights}},
+    std::vector<SummedTensor> tensors = {
+        {"dense", kWeights}, {"counts", training_.micro_batches, false}, {"rare", kRareWeights}};
+    if (!training_.compress.empty()) tensors.push_back({"wide", kWideValues});
+    return {.tensors = tensors,
             .save =
                 [this] {
                   return std::vector{bytes().first(100), bytes().subspan(100)};
@@ -112,6 +127,8 @@ class Trainer {
         .weight = static_cast<double>(1 + random.below(9)),
         .values = {loss},
         .device = device_};
+    const std::vector<float> wide = wide_gradient(step, index);
+    if (!training_.compress.empty()) contribution.tensors.emplace_back(wide);
     if (device_) device_->take(contribution);
     const bool counted = exact_.contribute(contribution);
     if (exact_.is_local()) {
@@ -163,8 +180,21 @@ class Trainer {
     update(result(kDense));
     const auto rare = result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
+    if (!training_.compress.empty()) check_wide(step);
     after_step();
     observe(fmt::format("step {}", step), hash_bytes(bytes()));
+  }
+
+  void check_wide(uint64_t step) {
+    const std::vector<float> wide = result(kWide);
+    observe(fmt::format("the rounded gradient of step {}", step),
+            hash_bytes(std::as_bytes(std::span(wide))));
+    if (wide.empty()) return;
+    const auto is_plausible = [&](float value) {
+      return value >= 0 && value < 4 * size_of_wide(step);
+    };
+    if (wide[0] == 0 || !std::ranges::all_of(wide, is_plausible))
+      seen_.violation = fmt::format("the rounded gradient of step {} is wrong", step);
   }
 
   void evaluate() {
@@ -209,9 +239,14 @@ void run_training_program(Run& run, const Training& training, Observations& seen
   Trainer(run, training, seen).train();
 }
 
+std::vector<std::string> settings_for(const Training& training, std::vector<std::string> others) {
+  if (!training.compress.empty()) others.push_back("sync.compress=" + training.compress);
+  return others;
+}
+
 Observations train_alone(const Training& training) {
   Observations seen;
-  simulate({.writes_files = false, .output = {.quiet = true}},
+  simulate({.settings = settings_for(training), .writes_files = false, .output = {.quiet = true}},
            [&](Run& run) { run_training_program(run, training, seen); });
   return seen;
 }

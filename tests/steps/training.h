@@ -28,6 +28,9 @@ struct Training {
   bool swaps_weights = false;
   // Empty for exact steps. The test must also put it into the job's configuration.
   std::string scheme = {};
+  // For sync.compress, see settings_for(). The model then has a tensor that is large enough to be
+  // rounded, and whose gradients suddenly fall.
+  std::string compress = {};
   std::string identity = {};
   // Called after each step, with the number of steps so far and the model's first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
@@ -55,6 +58,8 @@ inline constexpr uint64_t kExamplesPerMicroBatch = 10;
 
 void run_training_program(Run& run, const Training& training, Observations& seen);
 
+std::vector<std::string> settings_for(const Training& training,
+                                      std::vector<std::string> others = {});
 // The observations of one worker that takes exact steps without faults.
 Observations train_alone(const Training& training);
 // Returns `seen.violation`, or else describes the first of the hashes in `seen` that `expected`

@@ -122,6 +122,12 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                          ? ""
                          : counted(manifest.nodes, "node") + " wrote it, " +
                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
+  if (!manifest.program_file.name.empty() && !same_setting(manifest, config, "sync.compress")) {
+    note += fmt::format(
+        "{}sync.compress is now \"{}\", so the result will differ from that of an uninterrupted "
+        "run",
+        note.empty() ? "" : "; ", config.sync.average.codec.name());
+  }
   if (borrows_replicas || manifest.tables.empty()) return {RestoreScope::all, note};
   if (!config.sync.averages()) {
     if (manifest.averages) note = "the mean of its replicas becomes the tables' rows";

@@ -187,6 +187,8 @@ void NodeState::start_steps(const Resumed* resumed) {
   if (!resumed) return;
   StoredProgramState stored = *resumed->checkpoint.program_state();
   steps_->open = decode_state_note(stored.note).open;
+  if (steps_->accumulator.is_compressed() && !stored.grid.empty())
+    steps_->accumulator.grid().load(stored.grid.span());
   steps_->snapshot = {std::move(stored.bytes), std::move(stored.note)};
 }
 

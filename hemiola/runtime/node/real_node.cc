@@ -354,8 +354,9 @@ void RealNode::on_ready(const std::exception* failure) {
                             is_alone() ? nullptr : std::make_shared<net::MemoryFile>()},
                    .expected_roster = std::move(roster)});
     const Scheme& scheme = *setup_.engine().sync.scheme;
-    cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
-                             scheme.staleness.bounded()};
+    const auto& steps = node_->declared().exact_steps();
+    cluster_->sync_method = {steps.has_value(), scheme.average, scheme.staleness.bounded(),
+                             steps && steps->could_compress};
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
     cluster_->state_values = state_values_of(node_->declared(), setup_.engine().cluster.nodes);

@@ -55,17 +55,22 @@ void ProgramModel::end_step(steps::StepOutcome outcome) {
 }
 
 ProgramState ProgramModel::state() const {
-  steps::OpenStep open = steps_done_ < node_->open.step ? node_->previous : node_->open;
+  const bool is_behind = steps_done_ < node_->open.step;
+  steps::OpenStep open = is_behind ? node_->previous : node_->open;
+  const steps::Grid& grid = node_->accumulator.grid();
   if (is_local()) open.step = steps_done_;
   const StateNote note{digest_of(model_), std::move(open), micro_batches_ > 0 || fetched_,
                        outcome_};
-  return {model_.state_file, model_.save(), encode_state_note(note)};
+  return {model_.state_file, model_.save(), encode_state_note(note),
+          is_behind ? grid.state_before_commit() : grid.state()};
 }
 
 ProgramState ProgramModel::state_for_checkpoint() {
   if (set_aside_) {
-    return {
-        model_.state_file, {set_aside_->parts.begin(), set_aside_->parts.end()}, set_aside_->note};
+    return {model_.state_file,
+            {set_aside_->parts.begin(), set_aside_->parts.end()},
+            set_aside_->note,
+            set_aside_->grid};
   }
   require_finite();
   return state();
@@ -73,7 +78,7 @@ ProgramState ProgramModel::state_for_checkpoint() {
 
 void ProgramModel::set_aside() {
   const ProgramState now = state_for_checkpoint();
-  Copy copy{{}, now.note};
+  Copy copy{{}, now.note, now.grid};
   for (const auto& part : now.parts) copy.parts.emplace_back(part.begin(), part.end());
   set_aside_ = std::move(copy);
 }

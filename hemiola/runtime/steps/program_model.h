@@ -55,6 +55,7 @@ class ProgramModel {
   struct Copy {
     std::vector<std::vector<std::byte>> parts;
     std::string note;
+    Bytes grid;
   };
 
   // What the engine itself can see: a result of the last step, or the averaged values.

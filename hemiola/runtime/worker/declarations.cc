@@ -173,6 +173,23 @@ void describe_scheme(const AverageOptions& scheme, size_t values, steps::Options
                                : need_all_nodes;
 }
 
+void describe_compression(const CodecRule& codec, steps::Options& steps) {
+  const bool is_fixed = steps.precision == SumPrecision::fixed64;
+  steps.could_compress = is_fixed && codec == CodecRule::Kind::none;
+  if (codec == CodecRule::Kind::none) return;
+  if (codec != CodecRule("quantise(8)") && codec != CodecRule("quantise(4)")) {
+    throw Error(fmt::format(
+        "exact steps cannot use sync.compress = \"{}\"; choose \"quantise(8)\" or \"quantise(4)\"",
+        codec.name()));
+  }
+  if (!is_fixed) {
+    throw Error(
+        "sync.compress rounds the gradients of exact steps to integers, so it cannot be used with "
+        "the precision float32; leave the precision out");
+  }
+  steps.bits = codec.bits;
+}
+
 }  // namespace
 
 void Declarations::require_open(const std::string& what) const {
@@ -235,6 +252,7 @@ TableId Declarations::add(DeclaredTable table) {
   for (const DeclaredTable& other : tables_) {
     if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
   }
+  require_nodes_for_compression(config_.sync);
   if (needs_parameter_server(spec)) require_parameter_server(table, config_.sync);
   if (!spec.optimizer.adds()) require_valid_optimizer(table);
   text_ += fmt::format("table {} = {}, {} rows of {} from {}{}", tables_.size() + 1, spec.name,
@@ -345,8 +363,11 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   }
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};
-  if (config_.sync.averages())
+  if (config_.sync.averages()) {
     describe_scheme(config_.sync.average, model.averaged.values.size(), *exact_steps_);
+  } else {
+    describe_compression(config_.sync.average.codec, *exact_steps_);
+  }
   digest_of_exact_model_ = digest_of(model);
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",

@@ -8,6 +8,9 @@ import numpy as np
 from .._core import DeviceLink
 from .engine import Engine
 
+# For each tensor that is compressed, by number: its block_scales as float32, and its phase.
+Grids = dict[int, tuple[bytes, int]]
+
 
 class AveragedValues(NamedTuple):
     values: np.ndarray
@@ -44,7 +47,8 @@ class ExactSteps:
         return self._engine.call("contribute", list(tensors), int(examples), float(weight),
                                  [float(value) for value in values], device)
 
-    def device_link(self, add: Callable[[list[float], list[float], bool], None]) -> DeviceLink:
+    def device_link(self,
+                    add: Callable[[list[float], list[float], Grids, bool], None]) -> DeviceLink:
         """Makes a DeviceSum (python/bindings/device_link.h). Close it before the run ends."""
         return self._engine.call("device_link", add)
 

@@ -87,7 +87,7 @@ class Run:
                  resume: str | os.PathLike | bool | None = None,
                  settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
                  checkpoint_url: str | None = None, on_event: EventCallback | None = None, *,
-                 _events_file: str = ""):
+                 compress: str | None = None, _events_file: str = ""):
         _exit.end_open_run()
         if isinstance(resume, bool):
             resume = "" if resume else None
@@ -97,7 +97,8 @@ class Run:
             self._release, checkpoint_url, on_event, name=name or _default_name(),
             scheme=scheme or "", seed=whole_number(seed, "seed", 0, 2**64 - 1),
             folder=os.fspath(folder or ""), resume=None if resume is None else os.fspath(resume),
-            settings=setting_texts(settings), quiet=bool(quiet),
+            settings=setting_texts(settings) + ([f"sync.compress={compress}"] if compress else []),
+            quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
         self._averages = self._engine.call("averages")
@@ -565,7 +566,8 @@ class Run:
 def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
          folder: str | os.PathLike | None = None, resume: str | os.PathLike | bool | None = None,
          settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-         checkpoint_url: str | None = None, on_event: EventCallback | None = None) -> Run:
+         checkpoint_url: str | None = None, on_event: EventCallback | None = None, *,
+         compress: str | None = None) -> Run:
     """Joins the job that this process was started for, without waiting for the other nodes.
 
     Without a launcher the process is a job of one node, which opens no socket. If an earlier run of
@@ -587,7 +589,9 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
             else to resume from resumes from the newest one there.
         on_event: a function that gets each event of this process as a dict, in a thread of its
             own (docs/python/events.md).
+        compress: the setting sync.compress, such as "quantise(8)".
 
     The options and settings of `hemiola run` take precedence over these arguments.
     """
-    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url, on_event)
+    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url, on_event,
+               compress=compress)

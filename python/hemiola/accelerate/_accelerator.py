@@ -27,13 +27,14 @@ _OWN_RESUME = ("the script's own resuming cannot tell the job its step; continue
 
 
 class Accelerator(SingleWriter):
-    """accelerate.Accelerator as a node of a Hemiola job. It takes the same arguments, and two more.
+    """accelerate.Accelerator as a node of a Hemiola job. It takes its arguments, and three more.
 
     The first DataLoader that is prepared has the training data. Every node goes through all batches
     of the others. `num_processes` is 1, so that no schedule depends on the number of nodes.
 
     Args:
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
+        compress: "quantise(8)" or "quantise(4)" sends fewer bytes, as in hemiola.torch.join().
         join_options: Further arguments of hemiola.torch.join(), such as `seed` or `folder`.
 
     Attributes:
@@ -45,7 +46,7 @@ class Accelerator(SingleWriter):
     run: hemiola_torch.Run | None = None
     step_loss: float | None = None
 
-    def __init__(self, *arguments: Any, scheme: str = "exact",
+    def __init__(self, *arguments: Any, scheme: str = "exact", compress: str | None = None,
                  join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
         reject_unsupported({name: (options.get(name), NO_SHARDING) for name in _SHARDING_OPTIONS})
         super().__init__(*arguments, **options)
@@ -59,7 +60,7 @@ class Accelerator(SingleWriter):
                                   "only the leader writes; remove it")})
         if self.device.type != "cpu":  # Accelerate would take the first one in every process
             self.state.device = accelerate.PartialState().device = hemiola_torch.device()
-        self._join_options = {"scheme": scheme, **(join_options or {})}
+        self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
 
     def epochs(self, count: int | None = None) -> Iterable[int]:
         """Joins the job, and returns its one loop over epochs, as hemiola.Run.epochs() does.

@@ -107,6 +107,7 @@ class Strategy(SingleDeviceStrategy):
             hemiola.torch.device().
         seed: Decides the order of the data, augmentation and dropout.
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
+        compress: "quantise(8)" or "quantise(4)" sends fewer bytes, as in hemiola.torch.join().
         options: Further arguments of hemiola.torch.join(), such as `folder` or `on_event`.
 
     Attributes:
@@ -116,7 +117,7 @@ class Strategy(SingleDeviceStrategy):
     strategy_name = "hemiola"
 
     def __init__(self, device: str | torch.device | None = None, seed: int = 1, *,
-                 scheme: str = "exact", **options: Any) -> None:
+                 scheme: str = "exact", compress: str | None = None, **options: Any) -> None:
         super().__init__(device or "cpu")
         self.run: hemiola_torch.Run | None = None
         # Lightning sets the next two attributes from the Trainer's `devices` and `num_nodes`.
@@ -125,7 +126,7 @@ class Strategy(SingleDeviceStrategy):
         self._has_own_device = device is not None
         self._seed = seed
         self._user_state = state_objects(options.pop("state", ()))
-        self._options = {"scheme": scheme, **options}
+        self._options = {"scheme": scheme, "compress": compress, **options}
         self._collectives: Collectives | None = None
         self._loop: StepLoop | None = None
         self._validation: SharedValidation | None = None

@@ -19,8 +19,8 @@ _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every", "sum_on_device")
 
 def join(model: torch.nn.Module,
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer] | None = None,
-         state: Iterable[Any] = (), *, scheme: str | None = None, seed: int = 1,
-         **options: Any) -> Run:
+         state: Iterable[Any] = (), *, scheme: str | None = None, compress: str | None = None,
+         seed: int = 1, **options: Any) -> Run:
     """Joins the job that this process was started for, to train `model`.
 
     A process that was started without a launcher forms a job of one node.
@@ -30,8 +30,9 @@ def join(model: torch.nn.Module,
     Frozen parameters must be equal at the start, because they are sent and saved only once the
     program has changed them.
 
-    On a slow network, choose an averaging scheme (docs/python/local-steps.md). The nodes then take
-    local steps, and the parameters move into one block of memory.
+    On a slow network, set `compress`. On a very slow one, choose an averaging scheme
+    (docs/python/local-steps.md). The nodes then take local steps, and the parameters move into one
+    block of memory.
 
     A model that contains an Embedding or an EmbeddingBag of this package is trained with a
     parameter server (docs/python/embeddings.md). Its other parameters move into one block of
@@ -46,6 +47,9 @@ def join(model: torch.nn.Module,
             "diloco", "gossip", "groups" or "backup_workers". A model with embeddings takes these
             four for its other parameters, or a scheme for tables such as "bsp" or "async". Its
             default on several nodes is "ssp(3)".
+        compress: the setting sync.compress. In exact steps, "quantise(8)" or "quantise(4)" rounds
+            the gradients to about that many bits. The result depends on this, also in a lone
+            process, but still not on the nodes.
         seed: determines the order of the data and the initial rows of embeddings, and seeds the
             global random generators of PyTorch, NumPy and `random`.
         **options: those of hemiola.join(), such as folder, resume, settings and on_event. Exact
@@ -69,7 +73,7 @@ def join(model: torch.nn.Module,
     embeddings = embeddings_in(model)
     if not embeddings:
         return ExactRun(model, optimizers, objects, seed, None if scheme == "exact" else scheme,
-                        **options)
+                        compress=compress, **options)
     if scheme == "exact":
         raise Error(f"the model has the embedding `{embeddings[0].name}`, which exact steps "
                     "cannot train; leave `scheme` out")
@@ -77,4 +81,4 @@ def join(model: torch.nn.Module,
         if name in options:
             raise Error(f"`{name}` is an option of exact steps, which a model with embeddings "
                         "does not take; leave it out")
-    return TableRun(model, optimizers, objects, seed, scheme=scheme, **options)
+    return TableRun(model, optimizers, objects, seed, scheme=scheme, compress=compress, **options)

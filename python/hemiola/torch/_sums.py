@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 import numpy as np
 import torch
 
-from .._runtime.exact_steps import ExactSteps
+from .._runtime.exact_steps import ExactSteps, Grids
 from ._devices.device_sum import DeviceSum
 from ._devices.downloader import Downloader
 from ._devices.transfers import largest_magnitudes, missing_feature, numbers, upload
@@ -84,9 +84,9 @@ class StepSums:
         result = self._engine.result(number)
         return None if result is None else torch.from_numpy(result)
 
-    def _add(self, weights: list[float], scales: list[float], is_first: bool) -> None:
+    def _add(self, weights: list[float], scales: list[float], grids: Grids, is_first: bool) -> None:
         assert self._downloader
-        self._downloader.sums.add(self._tensors, weights, scales, is_first)
+        self._downloader.sums.add(self._tensors, weights, scales, grids, is_first)
         self._has_added = True
 
     def _reserve(self, sums: DeviceSum, tensors: Tensors) -> None:

@@ -16,7 +16,7 @@ def adapt(trainer_class: type) -> Any:
 
         trainer = hemiola.transformers.adapt(SFTTrainer)(model, ...)
 
-    The new class also takes Trainer's arguments `scheme` and `join_options`.
+    The new class also takes Trainer's arguments `scheme`, `compress` and `join_options`.
     """
     if not (isinstance(trainer_class, type) and issubclass(trainer_class, transformers.Trainer)):
         raise Error(f"adapt() takes a subclass of transformers.Trainer, not {trainer_class!r}; "
@@ -27,10 +27,10 @@ def adapt(trainer_class: type) -> Any:
         return trainer_class
 
     class Adapted(trainer_class, Trainer):  # type: ignore[misc, valid-type]
-        def __init__(self, *arguments: Any, scheme: str = "exact",
+        def __init__(self, *arguments: Any, scheme: str = "exact", compress: str | None = None,
                      join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
             super().__init__(*arguments, **options)
-            self._join_options = {"scheme": scheme, **(join_options or {})}
+            self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
 
     Adapted.__name__ = Adapted.__qualname__ = trainer_class.__name__
     return Adapted

@@ -72,6 +72,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     Args:
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
+        compress: "quantise(8)" or "quantise(4)" sends fewer bytes, as in hemiola.torch.join().
         join_options: Further arguments of hemiola.torch.join(), such as `folder` or `on_event`.
 
     Attributes:
@@ -81,14 +82,14 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     run: hemiola_torch.Run | None = None
 
     def __init__(self, model: Any = None, args: transformers.TrainingArguments | None = None,
-                 *others: Any, scheme: str = "exact", join_options: Mapping[str, Any] | None = None,
-                 **options: Any) -> None:
+                 *others: Any, scheme: str = "exact", compress: str | None = None,
+                 join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
         check_class(type(self))
         args = args or transformers.TrainingArguments("tmp_trainer")  # as Trainer does
         check_arguments(args)
         _use_own_device(args)
         super().__init__(model, args, *others, **options)
-        self._join_options = {"scheme": scheme, **(join_options or {})}
+        self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
         self._micro_batches_computed = 0
         self._loop: StepLoop | None = None
         self._tally = Tally(self.args.logging_nan_inf_filter)

@@ -30,12 +30,12 @@ def random_values(size, limit):
     return bits.int().view(torch.float32) * torch.randint(-1, 2, size)
 
 
-def sums_of_random_gradients(device, precision):
+def sums_of_random_gradients(device, precision, compress):
     model = nn.ParameterList(torch.zeros(size, dtype=dtype) for size, dtype in [
         (1, torch.float32), (7000, torch.float32), (33, torch.bfloat16), (999, torch.float64),
         (4096, torch.float32)]).to(device)
     results = []
-    with join(model, precision=precision) as run:
+    with join(model, precision=precision, compress=compress) as run:
         for step in run.loader(range(30 * 5), 5, 1):
             limits = [random.choice([3, 63, 64, 90, 127, 137, 200, 235]) for _ in model]
             for _ in step:
@@ -52,11 +52,12 @@ def sums_of_random_gradients(device, precision):
     return results
 
 
-@pytest.mark.parametrize("precision", ["fixed64", "float32"])
-def test_the_sum_has_the_bits_of_the_engines_kernel(precision, monkeypatch):
+@pytest.mark.parametrize("precision, compress", [
+    ("fixed64", None), ("float32", None), ("fixed64", "quantise(8)"), ("fixed64", "quantise(4)")])
+def test_the_sum_has_the_bits_of_the_engines_kernel(precision, compress, monkeypatch):
     monkeypatch.setattr(device_sum, "_BUCKET", 3000)
-    assert_same(sums_of_random_gradients(DEVICE, precision),
-                sums_of_random_gradients("cpu", precision))
+    assert_same(sums_of_random_gradients(DEVICE, precision, compress),
+                sums_of_random_gradients("cpu", precision, compress))
 
 
 def train(model, device, data=None, **options):
@@ -77,10 +78,11 @@ def train(model, device, data=None, **options):
     return model.cpu().state_dict(), downloaded
 
 
-def test_statistics_and_masks_end_as_on_the_cpu():
+@pytest.mark.parametrize("compress", [None, "quantise(4)"])
+def test_statistics_and_masks_end_as_on_the_cpu(compress):
     model = nn.Sequential(nn.Linear(300, 4), nn.BatchNorm1d(4), nn.BatchNorm1d(4, momentum=None))
     model.register_buffer("mask", torch.tensor([0, -math.inf]))
-    assert_same(train(model, DEVICE)[0], train(model, "cpu")[0])
+    assert_same(*(train(model, device, compress=compress)[0] for device in (DEVICE, "cpu")))
 
 
 def test_a_device_that_lacks_memory_gives_a_notice_and_the_same_result(monkeypatch):

@@ -36,7 +36,7 @@ class Average:
         self.value = state["value"]
 
 
-def with_faults(plan):
+def with_faults(plan, compress):
     """A transformer with dropout and a CNN with BatchNorm, whose downloads are late."""
     device, delays = hemiola.torch.device(), random.Random()
     hemiola.torch._devices.device_sum._BUCKET = 256
@@ -54,7 +54,7 @@ def with_faults(plan):
             raise RuntimeError("the device has fallen off the bus")
 
     stand_in.behaviour.delay = delay
-    run = hemiola.torch.join(model, optimizer, state=[average])
+    run = hemiola.torch.join(model, optimizer, state=[average], compress=compress)
     for _ in run.epochs(4):
         for step in run.loader(data, 16, 4):
             for words, images in step:

@@ -1,4 +1,4 @@
-"""A node's sum of micro-batches on its device, with the bits of hemiola/steps/sum_simd.cc.
+"""A node's sum of micro-batches on its device, with the bits of the kernels in hemiola/steps.
 
 The tensors are packed into buckets, which bounds the temporary memory and makes the number of
 kernels independent of the number of tensors. A tensor gets memory when it is first used, so frozen
@@ -13,9 +13,12 @@ from typing import NamedTuple
 import numpy as np
 import torch
 
-from .transfers import copy_all
+from ..._core import dither
+from ..._runtime.exact_steps import Grids
+from .transfers import copy_all, upload
 
 _BUCKET = 1 << 22  # values; a power of two, to which PyTorch rounds up the size of pinned memory
+_BLOCK = 64  # DeviceSum::kBlockValues
 _TEMPORARY_BYTES = 16  # for each value of one bucket
 _DOWNLOAD_STAGES = 4  # each costs a wait, and is passed on while the next one arrives
 
@@ -58,6 +61,7 @@ class DeviceSum:
         self._buckets: list[_Bucket] = []
         self._scales: dict[int, float] = {}  # of the tensors that have a sum
         self._added = torch.accelerator.current_stream(device).record_event()
+        self._dither: torch.Tensor | None = None  # repeated, so that any piece is a slice of it
 
     def require_room(self, tensors: Sequence[torch.Tensor | None], spare_per_value: int) -> None:
         """Raises OutOfMemoryError if reserve() would leave too few bytes, where that is known."""
@@ -80,7 +84,7 @@ class DeviceSum:
         self._placed |= sizes.keys()
 
     def add(self, tensors: Sequence[torch.Tensor | None], weights: Sequence[float],
-            scales: Sequence[float], is_first: bool) -> None:
+            scales: Sequence[float], grids: Grids, is_first: bool) -> None:
         stream = self._stream_after_additions()
         if is_first:
             for bucket in self._buckets_of(self._scales):
@@ -99,6 +103,8 @@ class DeviceSum:
             # The product of a weight and a scale could overflow.
             torch._foreach_mul_(views, [weights[number] for number, _ in used])
             torch._foreach_mul_(views, [scales[number] for number, _ in used])
+            if any(number in grids for number, _ in used):
+                self._round(terms, pieces, sizes, grids)
             sums.add_(terms.to(self._dtype))
         self._scales |= {number: scales[number] for number in flat
                          if not math.isnan(self._scales.get(number, 0))}
@@ -132,6 +138,33 @@ class DeviceSum:
             for pieces, sizes, sums in copies:
                 for (number, values), part in zip(pieces, sums.split(sizes)):
                     yield (self._starts[number] + values.start) * sums.itemsize, part.numpy()
+
+    def _round(self, terms: torch.Tensor, pieces: list[_Piece], sizes: list[int],
+               grids: Grids) -> None:
+        """Rounds those pieces of a bucket that are compressed to their grids."""
+        if self._dither is None:
+            table = np.frombuffer(dither(), np.float32)
+            longest = len(table) + min(max(self._sizes), _BUCKET)
+            self._dither = upload(torch.from_numpy(np.resize(table, longest)), self.device)
+        period = len(self._dither) - min(max(self._sizes), _BUCKET)
+        scales, counts, views, dithers = [], [], [], []
+        for (number, values), view in zip(pieces, terms.split(sizes)):
+            if number not in grids:
+                scales.append(np.ones(1, np.float32))
+                counts.append(np.array([len(view)]))
+                continue
+            block_scales, phase = grids[number]
+            first, end = values.start // _BLOCK, -(-values.stop // _BLOCK)
+            scales.append(np.frombuffer(block_scales, np.float32)[first:end])
+            edges = (np.arange(first, end + 1) * _BLOCK).clip(values.start, values.stop)
+            counts.append(np.diff(edges))
+            views.append(view)
+            dithers.append(self._dither.narrow(0, (phase + values.start) % period, len(view)))
+        factors, repeats = (upload(torch.from_numpy(np.concatenate(arrays)), self.device)
+                            for arrays in (scales, counts))
+        terms.mul_(factors.repeat_interleave(repeats, output_size=len(terms)))
+        torch._foreach_add_(views, dithers)
+        torch._foreach_round_(views)
 
     def _unplaced(self, tensors: Sequence[torch.Tensor | None]) -> dict[int, int]:
         return {number: self._sizes[number] for number, tensor in enumerate(tensors)

@@ -1,0 +1,33 @@
+// The loops of compressed sums (grid.h). Each handles the `count` values of one block. This header
+// must not contain inline functions, because it is compiled once for each instruction set.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace hemiola::steps {
+
+inline constexpr size_t kBlockValues = 64;
+// A packed block is a byte with the width of its widest zigzag code, and that many bit planes of 8
+// bytes. Bit k of byte j of a plane belongs to value 8 k + j.
+inline constexpr size_t kMostPackedBytes = 1 + kBlockValues * sizeof(uint64_t);
+
+// The integers are in two's complement, as in SumKernels. All scales are powers of two.
+struct GridKernels {
+  static const GridKernels baseline, avx2, avx512;
+
+  // Like SumKernels::add_fixed, but a term is rint((values[i] * weight) * scale + dither[i]).
+  int (*add)(uint64_t* sum, const float* values, size_t count, float weight, float scale,
+             const float* dither, bool first) = nullptr;
+  uint64_t (*sum_of_magnitudes)(const uint64_t* values, size_t count) = nullptr;
+  // values[i] becomes rint(float(values[i]) * scale + dither[i]), which must be below 2^22.
+  void (*coarsen)(uint64_t* values, size_t count, float scale, const float* dither) = nullptr;
+
+  // Returns the end of what it has written. REQUIRES: room for kMostPackedBytes.
+  std::byte* (*pack)(const uint64_t* values, size_t count, std::byte* out) = nullptr;
+  // Adds a packed block to `sum`. Returns its end, or null if it is malformed.
+  const std::byte* (*add_packed)(uint64_t* sum, size_t count, const std::byte* in,
+                                 const std::byte* end) = nullptr;
+};
+
+}  // namespace hemiola::steps
