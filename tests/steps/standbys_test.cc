@@ -258,7 +258,7 @@ TEST(Standbys, A_long_evaluation_during_a_trial_does_not_cost_a_good_machine) {
     const FleetJob job{.machines = {kNear, kNewNear},
                        .scheme = scheme,
                        .has_table = has_table,
-                       .evaluates_every = 5};
+                       .evaluates_every = scheme.empty() ? 2u : 5u};
     UnequalFleet::run(job, [&](UnequalFleet& fleet) {
       fleet.measure(0, 20);
       fleet.add(1);

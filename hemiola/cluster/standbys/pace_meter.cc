@@ -19,7 +19,7 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
   latest_ = step;
   latest_at_ = now;
   if (!step.has_ended) return;
-  last_step_ended_ = now;
+  const double pause = pause_before(step, now - std::exchange(last_step_ended_, now));
   if (step.is_untypical || !open_since_) {
     open_ = {};
     open_steps_ = 0;
@@ -29,10 +29,11 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
   // The last step of an epoch may be smaller than the others.
   if (step.work.micro_batches >= open_.work.micro_batches) open_.work = step.work;
   open_steps_ += step.fraction;
+  open_since_ = *open_since_ + seconds(pause);
   open_.nodes.resize(step.nodes.size());
   for (size_t n = 0; n < step.nodes.size(); ++n) {
     open_.nodes[n].micro_batch_seconds = step.nodes[n].micro_batch_seconds;
-    open_.nodes[n].update_seconds += step.nodes[n].update_seconds;
+    open_.nodes[n].update_seconds += step.nodes[n].update_seconds - pause;
     open_.nodes[n].micro_batches += step.nodes[n].micro_batches;
   }
   const uint32_t round = step.nodes.size() == 1 ? 1 : step.work.steps_per_round;
@@ -45,6 +46,14 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
   samples_.push_back(std::exchange(open_, {}));
   open_steps_ = 0;
   if (samples_.size() > kKeptSamples) samples_.pop_front();
+}
+
+double PaceMeter::pause_before(const StepSample& step, Duration whole) {
+  const double update = std::ranges::min(step.nodes, {}, &NodeSpeed::update_seconds).update_seconds;
+  if (update == 0) return 0;
+  shortest_update_ = std::min(shortest_update_, update);
+  const double pause = update - shortest_update_;
+  return pause > whole.seconds() / 10 ? pause : 0;
 }
 
 std::vector<double> PaceMeter::samples() const {

@@ -2,6 +2,7 @@
 // of an averaging scheme, are combined into one sample.
 #pragma once
 
+#include <cmath>
 #include <deque>
 #include <optional>
 #include <vector>
@@ -33,6 +34,8 @@ class PaceMeter {
   bool is_early_in_step(Duration tolerance, Instant now) const;
 
  private:
+  // The time by which all nodes were late for an exact step, as after an evaluation.
+  double pause_before(const StepSample& step, Duration whole);
   const Pace* usual() const;  // the shortest of the latest samples; null if there is none
   // What the current step has taken at least, if it is overdue, and otherwise 0.
   double overdue_step(Instant now) const;
@@ -45,7 +48,8 @@ class PaceMeter {
   double open_steps_ = 0;  // with StepSample::fraction
   std::optional<Instant> open_since_;
   Instant last_step_ended_;
-  double last_overdue_step_ = 0;  // the previous step, if it was overdue
+  double shortest_update_ = INFINITY;  // of any node
+  double last_overdue_step_ = 0;       // the previous step, if it was overdue
 };
 
 }  // namespace hemiola::standbys
