@@ -71,7 +71,7 @@ struct Link {
 class Network {
  public:
   Network(NetworkModel model, size_t nodes, uint64_t seed);
-  Network(const Network&) = delete;
+  Network(Network&&) = default;  // a copy would point into the original
 
   // Returns the time at which a message that departs at `at` reaches the peer's network card, or
   // nullopt if there is no connection. The arrival times on one link strictly increase.
