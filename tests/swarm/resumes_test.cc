@@ -117,7 +117,8 @@ class ResumedJob {
     for (int n = 0; n < config.nodes; ++n)
       config.simulation.speeds.push_back(random_.uniform(0.5, 1.5));
     if (config.scheme.starts_with("diloco")) {  // the oracle needs a plain mean
-      config.settings.insert(config.settings.end(), {"sync.outer_momentum=0", "sync.outer_rate=1"});
+      config.settings.insert(config.settings.end(),
+                             {"sync.outer_momentum=0", "sync.outer_rate=1", "sync.compress=none"});
       witness_.may_drop_work |= config.nodes > 1;
     }
     if (verbose_) config.output = {.verbose = true, .log = stdout};
