@@ -60,8 +60,6 @@ TEST(Sync, A_codec_is_accepted_only_by_schemes_that_support_it) {
             "quantise(4)");
   EXPECT_NE(parse_error({"sync.scheme=allreduce", "sync.compress=zip"}).find("bf16"),
             std::string::npos);
-  EXPECT_NE(parse_error({"sync.compress=bf16"}).find("sync.scheme = \"shared\" has only one node"),
-            std::string::npos);
   EXPECT_EQ(parsed({"sync.scheme=gossip", "sync.compress=topk(0.1)"}).text("sync.compress"),
             "topk(0.1)");
   EXPECT_NE(parse_error({"sync.scheme=local(8)", "sync.compress=auto"}).find("was removed"),

@@ -265,6 +265,18 @@ TEST(ExactSteps, A_node_that_rounds_differently_gets_the_model_of_the_majority) 
   expect_same_as_one_worker(job, {});
 }
 
+TEST(ExactSteps, Only_they_may_be_compressed_on_a_lone_node) {
+  const Training training{.compress = "quantise(8)"};
+  Config config = quiet_job(1);
+  config.settings = settings_for(training);
+  EXPECT_EQ(run_job(config, training).error, std::nullopt);
+  const Job with_table = run_job(config, [](hemiola::Run& run, Observations&) {
+    run.table("rows", {.rows = 1, .dim = 1});
+    run.finish();
+  });
+  EXPECT_EQ(with_table.error, ErrorCode::invalid_input);
+}
+
 TEST(ExactSteps, Sums_of_floats_are_equal_on_all_nodes) {
   const Job job = run_job(quiet_job(3), Training{.precision = SumPrecision::float32});
   ASSERT_EQ(job.error, std::nullopt);
