@@ -123,8 +123,16 @@ class RayLauncher(Launcher):
             self._error = error
             self.terminate()
         finally:
-            for task in self._tasks if ray.is_initialized() else ():
-                ray.cancel(task, force=True)
+            self._cancel_tasks()
+
+    def _cancel_tasks(self):
+        if not self._tasks or not ray.is_initialized():
+            return
+        # Ray may abort the driver if a task ends while it is being cancelled.
+        _, running = ray.wait(self._tasks, num_returns=len(self._tasks), timeout=EXIT_SECONDS,
+                              fetch_local=False)
+        for task in running:
+            ray.cancel(task, force=True)
 
     def _replace_lost_tasks(self):
         shown = set()
