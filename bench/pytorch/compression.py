@@ -1,0 +1,206 @@
+#!/usr/bin/env python3
+"""What do compressed exact steps cost in quality, and what do they save?
+
+    python bench/pytorch/compression.py [quality] [traffic] [ddp]
+
+All cases fine-tune every parameter of distilgpt2 (82 M) on Wikipedia text with AdamW, in steps of 8
+micro-batches of 64 tokens.
+
+    quality  the validation loss after 200 steps, uncompressed and at both widths, and uncompressed
+             with another seed. Each run has one node, since more give the same bits. The four run
+             at once, in 14 GB of memory and about 90 minutes of CPU time.
+    traffic  the bytes that each of two nodes sends in a step.
+    ddp      two nodes beside DistributedDataParallel with its hooks: the time of a step, and the
+             loss after 20. The link takes as long for DDP's gradients as a step takes without it.
+
+The last two need root and iproute2, and `ddp` needs two idle cores. The output also goes to
+bench-results/compression.txt. The exit code is 1 if a figure has missed its budget.
+"""
+
+import argparse
+import bz2
+import contextlib
+import ctypes
+import functools
+import os
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from statistics import fmean
+
+import torch
+import transformers
+from jobs import ROOT
+from nodes import DATA, Node, Nodes, reporting_failure, result_name
+from report import Report
+from slow_link import ADDRESSES, NAMESPACES, link
+from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
+from worker import log
+
+MODEL, TOKENS, MICRO_BATCHES, VALIDATION_TEXTS = "distilbert/distilgpt2", 64, 8, 256
+LEARNING_RATE, WARM_UP = 1e-4, 0.05
+QUALITY_STEPS, DDP_STEPS, TRAFFIC_STEPS = 200, 20, 7
+FIRST_TIMED_STEP = 3  # neither the grid nor PowerSGD compresses the first steps
+WIDTHS = {"uncompressed": None, "8 bits": "quantise(8)", "4 bits": "quantise(4)"}
+_M_TRIM_THRESHOLD, _M_MMAP_MAX = -1, -4
+
+
+class FineTuning:
+    """Is made before the nodes are forked, because their namespaces cannot download the model."""
+
+    def __init__(self, text: Path, steps: int) -> None:
+        count = steps * MICRO_BATCHES
+        with bz2.open(text, "rt") as file:
+            words = file.read(50 * TOKENS * (QUALITY_STEPS * MICRO_BATCHES + VALIDATION_TEXTS))
+        tokens = torch.tensor(transformers.AutoTokenizer.from_pretrained(MODEL)(words).input_ids)
+        texts = tokens[:len(tokens) // TOKENS * TOKENS].view(-1, TOKENS)
+        texts = texts[torch.randperm(len(texts), generator=torch.Generator().manual_seed(0))]
+        self.steps, self.texts, self._validation = steps, texts[:count], texts[-VALIDATION_TEXTS:]
+        self.model = transformers.AutoModelForCausalLM.from_pretrained(MODEL).train()
+        self.optimizer = torch.optim.AdamW(self.model.parameters(), LEARNING_RATE, fused=True)
+        self.scheduler = transformers.get_linear_schedule_with_warmup(
+            self.optimizer, round(WARM_UP * steps), steps)
+
+    def update(self, number: int, micro_batches: int) -> None:
+        torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1)
+        self.optimizer.step()
+        self.optimizer.zero_grad()
+        self.scheduler.step()
+        lines = Path("/proc/self/net/dev").read_text().split("\n")
+        log("step", number=number, micro_batches=micro_batches,
+            bytes_sent=sum(int(line.split(":")[1].split()[8]) for line in lines if "veth" in line))
+
+    @torch.no_grad()
+    def validation_loss(self) -> float:
+        self.model.eval()
+        loss = fmean(self.model(texts, labels=texts).loss.item()
+                     for texts in self._validation.split(8))
+        self.model.train()
+        return loss
+
+
+def train_hemiola(task: FineTuning, compress: str | None, seed: int, node: Node) -> None:
+    with node.join(task.model, task.optimizer, [task.scheduler], compress=compress,
+                   seed=seed) as run:
+        for step in run.loader(task.texts, MICRO_BATCHES, 1):
+            computed = 0
+            for texts in step:
+                task.model(texts, labels=texts).loss.backward()
+                computed += 1
+            task.update(step.number, computed)
+    log("loss", value=task.validation_loss())
+
+
+def train_ddp(task: FineTuning, hook: str, node: Node) -> None:
+    os.environ["GLOO_SOCKET_IFNAME"] = f"veth{node.rank}"
+    torch.distributed.init_process_group("gloo", f"tcp://{ADDRESSES[0]}:29510", rank=node.rank,
+                                         world_size=2)
+    torch.manual_seed(node.rank)
+    # Under Gloo, PowerSGD's chained all-reduces get mixed up unless there is only one bucket.
+    model = torch.nn.parallel.DistributedDataParallel(
+        task.model, bucket_cap_mb=1000 if hook == "PowerSGD" else None, init_sync=False)
+    if hook == "bf16":  # DDP refuses this hook by its name unless it finds NCCL
+        model.register_comm_hook(None, lambda *both: default_hooks.bf16_compress_hook(*both))
+    elif hook == "PowerSGD":
+        state = powerSGD_hook.PowerSGDState(None, 4, start_powerSGD_iter=2)
+        model.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
+    for number, batch in enumerate(task.texts[node.rank::2].split(MICRO_BATCHES // 2)):
+        for index, texts in enumerate(batch.split(1), 1):
+            with model.no_sync() if index < len(batch) else contextlib.nullcontext():
+                (model(texts, labels=texts).loss / len(batch)).backward()
+        task.update(number, len(batch))
+    log("loss", value=task.validation_loss())
+
+
+@contextlib.contextmanager
+def two_nodes(train: Callable[[Node], None], rate: str) -> Iterator[Nodes]:
+    with link(rate), Nodes(train, 2, {}, NAMESPACES, ADDRESSES[0]) as nodes:
+        yield nodes
+
+
+def per_step(nodes: Nodes, key: str, steps: int) -> float:
+    """The mean growth of a field of the steps' events."""
+    def total_after(count: int) -> float:
+        nodes.wait_until(lambda: len(nodes.events("step", number=count - 1)) == 2)
+        return fmean(event[key] for event in nodes.events("step", number=count - 1))
+
+    return (total_after(steps) - total_after(FIRST_TIMED_STEP)) / (steps - FIRST_TIMED_STEP)
+
+
+def final_loss(nodes: Nodes, steps: int) -> float:
+    for number in range(steps):  # each wait has a time limit
+        nodes.wait_until(functools.partial(nodes.events, "step", number=number))
+    return nodes.wait_until(lambda: nodes.events("loss"))[0]["value"]
+
+
+def quality(report: Report, text: Path) -> None:
+    task = FineTuning(text, QUALITY_STEPS)
+    report.log(f"before training: validation loss {task.validation_loss():.4f}")
+    runs = {name: (compress, 1) for name, compress in WIDTHS.items()} | {"other seed": (None, 2)}
+    with contextlib.ExitStack() as stack:
+        jobs = {name: stack.enter_context(Nodes(functools.partial(train_hemiola, task, *run), 1))
+                for name, run in runs.items()}
+        losses = {name: final_loss(nodes, task.steps) for name, nodes in jobs.items()}
+        for (name, nodes), budget in zip(jobs.items(), ["-", "<=0.5", "<=1", "-"]):
+            repeated = sum(step["micro_batches"] > MICRO_BATCHES for step in nodes.events("step"))
+            report.log(f"{name}: validation loss {losses[name]:.4f}, {repeated} steps repeated")
+            report.result(result_name("loss", name),
+                          100 * (losses[name] / losses["uncompressed"] - 1), "%", budget)
+
+
+def traffic(report: Report, text: Path) -> None:
+    task, sent = FineTuning(text, QUALITY_STEPS), {}
+    for (name, compress), budget in zip(WIDTHS.items(), ["-", ">=5", ">=9"]):
+        with two_nodes(functools.partial(train_hemiola, task, compress, 1), "unshaped") as nodes:
+            sent[name] = per_step(nodes, "bytes_sent", TRAFFIC_STEPS)
+        report.log(f"{name}: each node sends {sent[name] / 1e6:.1f} MB in a step")
+        report.result(result_name("less traffic", name), sent["uncompressed"] / sent[name], "x",
+                      budget)
+
+
+def ddp(report: Report, text: Path) -> None:
+    task, seconds = FineTuning(text, DDP_STEPS), {}
+    systems = {f"DDP {hook}": functools.partial(train_ddp, task, hook)
+               for hook in ("float32", "bf16", "PowerSGD")}
+    systems |= {name: functools.partial(train_hemiola, task, compress, 1)
+                for name, compress in WIDTHS.items() if compress}
+    with two_nodes(systems["DDP float32"], "unshaped") as nodes:
+        megabits = round(8e-6 * per_step(nodes, "bytes_sent", TRAFFIC_STEPS)
+                         / per_step(nodes, "time", TRAFFIC_STEPS))
+    for name, train in systems.items():
+        with two_nodes(train, f"{megabits}mbit") as nodes:
+            seconds[name], sent = (per_step(nodes, key, task.steps)
+                                   for key in ("time", "bytes_sent"))
+            report.log(f"{name}: a step takes {seconds[name]:.2f} s at {megabits} Mbit/s and sends "
+                       f"{sent / 1e6:.1f} MB; validation loss {final_loss(nodes, task.steps):.4f}")
+    for name in ("8 bits", "4 bits"):
+        report.result(result_name(name, "speed to ddp bf16"), seconds["DDP bf16"] / seconds[name],
+                      "x", ">=1")
+
+
+def main() -> int:
+    cases = {"quality": quality, "traffic": traffic, "ddp": ddp}
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("cases", nargs="*", default=list(cases), help="default: all")
+    parser.add_argument("--text", type=Path, default=DATA / "wiki100m/wiki100m.bz2")
+    args = parser.parse_args()
+    if not set(args.cases) <= set(cases):
+        parser.error(f"the cases are {', '.join(cases)}")
+    if not args.text.exists():
+        print(f"Skipped, because there is no {args.text}. Pass English text in bzip2 with --text.")
+        return 0
+    # Reuse freed memory, as a GPU's allocator does. The page faults of each new gradient would
+    # otherwise take a third of the time.
+    ctypes.CDLL(None).mallopt(_M_MMAP_MAX, 0)
+    ctypes.CDLL(None).mallopt(_M_TRIM_THRESHOLD, -1)
+    os.environ["TOKENIZERS_PARALLELISM"] = "false"  # its threads would not survive the fork
+    report = Report(ROOT / "bench-results/compression.txt", has_budgets=True)
+    for name in args.cases:
+        with reporting_failure(report):
+            cases[name](report, args.text)
+    return 0 if report.is_success else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
