@@ -39,7 +39,7 @@ def files_of(manifest: bytes) -> dict[str, tuple[int, int]]:
     def entries(value: Any) -> Iterator[dict[str, Any]]:
         if isinstance(value, dict) and {"file", "bytes", "crc32"} <= value.keys():
             yield value
-        elif isinstance(value, (dict, list)):
+        if isinstance(value, (dict, list)):
             for child in value.values() if isinstance(value, dict) else value:
                 yield from entries(child)
 
