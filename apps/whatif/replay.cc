@@ -123,6 +123,9 @@ Length length_with_epochs(const Length& without_epochs, uint64_t steps_in_epoch)
 // The sizes of the model that is simulated in place of the job's.
 struct SmallModel {
   size_t dense_values = 0;
+  // For compressed exact steps, each gradient is a random part of this. Constants would pack too
+  // well.
+  std::vector<float> noise = {};
   uint64_t rows = 0, dim = 0;
   size_t keys_per_step = 0;
   Simulation::Miniature miniature = {.chunk_values = kChunkValues};
@@ -167,6 +170,13 @@ SmallModel small_model_of(const RunProfile& job, const Length& length, uint64_t 
   }
   if (job.tables.rows_per_step > 0) shrink_tables(job.tables, costs.row_traffic, model);
   return model;
+}
+
+std::vector<float> noise_for(size_t values) {
+  Random random(1);
+  std::vector<float> noise(2 * values);
+  for (float& value : noise) value = static_cast<float>(random.normal());
+  return noise;
 }
 
 // The program of one worker. Its loops end when the stopwatch cancels the simulation.
@@ -247,11 +257,17 @@ class ReplayedWorker {
     bool has_trained = false;
     for ([[maybe_unused]] const uint32_t micro_batch : exact.micro_batches(in_batch)) {
       compute(next_step_seconds());
-      if (exact.contribute({.tensors = {values_}, .examples = 1})) stopwatch_.add_step(run_.now());
+      if (exact.contribute({.tensors = {gradient()}, .examples = 1}))
+        stopwatch_.add_step(run_.now());
       has_trained = true;
     }
     if (has_trained || !exact.is_local()) compute(speed_.optimizer_seconds);
     if (has_trained && exact.is_local() && !values_.empty()) change_model();
+  }
+
+  std::span<const float> gradient() {
+    if (model_.noise.empty()) return values_;
+    return std::span(model_.noise).subspan(random_.below(values_.size()), values_.size());
   }
 
   // Each worker changes its model differently, because the engine does not send models that have
@@ -309,7 +325,9 @@ Config config_of(const RunProfile& job, const Scheme& scheme, const Machines& ma
 Throughput simulate_for(const Length& length, const RunProfile& job, const Scheme& scheme,
                         const Machines& machines, const Costs& costs) {
   const uint64_t workers = machines.nodes.size() * job.workers;
-  const SmallModel model = small_model_of(job, length, workers, costs);
+  SmallModel model = small_model_of(job, length, workers, costs);
+  if (scheme.name == kExact && !scheme.settings.empty())
+    model.noise = noise_for(model.dense_values);
   Stopwatch stopwatch(length);
   Config config = config_of(job, scheme, machines, costs);
   config.simulation.miniature = model.miniature;

@@ -162,6 +162,8 @@ std::string setting_of(const record::RunFacts& facts, const std::string& key) {
 
 Scheme scheme_of(const record::RunFacts& facts) {
   if (facts.scheme == kExact) return {facts.scheme};
+  if (facts.scheme.starts_with(kExact))
+    return {std::string(kExact), {"sync.compress=" + setting_of(facts, "sync.compress")}};
   Scheme scheme{setting_of(facts, "sync.scheme")};
   for (const std::string& key : facts.written_settings) {
     // The replay has other tables than the job, and no warm start.

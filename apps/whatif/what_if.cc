@@ -101,9 +101,17 @@ double fitted_overhead(const RunProfile& profile, Costs costs) {
 // Spells the scheme as the engine does, with its default arguments, and without settings that
 // change nothing. Throws Error if it is invalid, or not for a program of this kind.
 Scheme normalised_scheme(Scheme scheme, const RunProfile& profile, size_t nodes) {
-  if (scheme.name == kExact && profile.micro_batches > 0 && scheme.settings.empty()) return scheme;
   if (scheme.name == kExact) {
-    throw Error("the scheme exact is for programs with micro-batches, and has no settings");
+    const auto is_codec = [](const std::string& text) {
+      return text.starts_with("sync.compress=");
+    };
+    if (profile.micro_batches == 0 || !std::ranges::all_of(scheme.settings, is_codec)) {
+      throw Error(
+          "the scheme exact is for programs with micro-batches, and its only setting is "
+          "sync.compress");
+    }
+    if (scheme.settings.empty() || scheme.settings.back().ends_with("=none")) return {scheme.name};
+    return {scheme.name, {scheme.settings.back()}};
   }
   if (scheme.name == "merge" || scheme.name == "rotate") {
     throw Error(

@@ -108,6 +108,24 @@ TEST(WhatIf, The_processor_cost_of_messages_is_learned_from_the_run_record) {
   EXPECT_GT(error_with({}), 0.25);  // the negative control
 }
 
+TEST(WhatIf, Compressed_exact_steps_are_replayed_with_a_fifth_of_the_bytes) {
+  const Scheme compressed{"exact", {"sync.compress=quantise(8)"}};
+  const MicroBatchTraining training{.batches = 10};
+  const Answer asked = what_if(simulate_and_record({.nodes = 2}, micro_batch_program(training)),
+                               {.settings = compressed.settings});
+  const Answer recorded = what_if(simulate_and_record({.nodes = 2, .settings = compressed.settings},
+                                                      micro_batch_program(training)),
+                                  {});
+  EXPECT_EQ(recorded.profile.scheme, compressed);
+  for (const Answer& answer : {asked, recorded}) {
+    const auto bytes_under = [&](const Scheme& scheme) {
+      const auto found = std::ranges::find(answer.ranking, scheme, &Prediction::scheme);
+      return found == answer.ranking.end() ? 0 : found->throughput.bytes_per_example;
+    };
+    EXPECT_NEAR(bytes_under({"exact"}) / bytes_under(compressed), 5.5, 0.5);
+  }
+}
+
 TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
   const record::RunRecord run =
       simulate_and_record({.nodes = 2}, micro_batch_program({.batches = 10}));

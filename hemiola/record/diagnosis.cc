@@ -133,7 +133,7 @@ class Examination {
   // Exact steps can occupy only as many workers as a batch has micro-batches.
   double max_useful_workers() const {
     const double in_batch = all_.step_times.micro_batches_per_step;
-    return facts_.scheme == "exact" && in_batch > 0 ? in_batch : HUGE_VAL;
+    return facts_.scheme.starts_with("exact") && in_batch > 0 ? in_batch : HUGE_VAL;
   }
   std::string on_host(uint32_t node) const;
   std::string crowded_host() const;
@@ -580,7 +580,7 @@ std::string Examination::crowded_host() const {
 }
 
 std::string Examination::advice_against_waiting() const {
-  if (facts_.scheme == "exact") {
+  if (facts_.scheme.starts_with("exact")) {
     return "With more and smaller micro-batches the others can take over more of a step, and under "
            "the scheme gossip or diloco they wait only at the end of an epoch.";
   }

@@ -198,7 +198,9 @@ void RunReport::announce_result() {
 }
 
 std::string scheme_text(const EngineConfig& config, const Declarations& declared) {
-  return declared.exact_steps() && !config.sync.averages() ? "exact" : sync_text(config.sync);
+  if (!declared.exact_steps() || config.sync.averages()) return sync_text(config.sync);
+  return declared.exact_steps()->bits > 0 ? "exact compress=" + config.sync.average.codec.name()
+                                          : "exact";
 }
 
 std::string sync_text(const SyncOptions& sync) {

@@ -81,7 +81,7 @@ class RunReport {
 
 // For the summary: the scheme, with the staleness bounds and placements that it does not imply.
 std::string sync_text(const SyncOptions& sync);
-// Like sync_text(), but "exact" for exact steps.
+// Like sync_text(), but "exact" for exact steps, followed by their compression.
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
 // Warns if the run has finished before Faults::throwing_step.
