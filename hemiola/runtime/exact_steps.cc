@@ -39,6 +39,7 @@ std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const {
   return worker_->micro_batches.upcoming();
 }
 bool ExactSteps::is_local() const { return worker_->program.is_local(); }
+uint32_t ExactSteps::compressed_bits() const { return worker_->declared.exact_steps()->bits; }
 uint64_t ExactSteps::steps_done() const { return worker_->program.steps_done(); }
 uint32_t ExactSteps::loop_number() const { return std::max(worker_->steps.loops_begun(), 1u) - 1; }
 

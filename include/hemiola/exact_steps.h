@@ -21,7 +21,8 @@
 //
 // With the setting sync.compress = "quantise(8)" or "quantise(4)", the contributions to averaged
 // tensors are rounded so that they take about that many bits on the network. The result then
-// depends on that setting, but still not on the workers.
+// depends on that setting, but still not on the workers. Each block of 64 values shares a unit, so
+// a value that is always far smaller than its neighbours gets little but rounding noise.
 //
 // Under an averaging scheme the same loops take local steps. While is_local() is true, a worker
 // updates its model with the gradient of its own micro-batches (it may get none) instead of
@@ -168,6 +169,8 @@ class ExactSteps {
   // setting sync.warm_start gives their number as a fraction of the `count` of steps() (times the
   // number of epochs, inside Run::epochs()), and sync.warm_start_limit caps it.
   bool is_local() const;
+  // To how many bits sync.compress rounds the contributions to exact steps, or 0 if it does not.
+  uint32_t compressed_bits() const;
 
   // The micro-batches that this worker will probably get next, in order, for prefetching.
   std::span<const UpcomingMicroBatch> upcoming() const;

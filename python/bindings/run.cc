@@ -258,7 +258,8 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   };
   worker.def("steps_done", getter(&ExactSteps::steps_done))
       .def("loop_number", getter(&ExactSteps::loop_number))
-      .def("is_local", getter(&ExactSteps::is_local));
+      .def("is_local", getter(&ExactSteps::is_local))
+      .def("compressed_bits", getter(&ExactSteps::compressed_bits));
 }
 
 }  // namespace

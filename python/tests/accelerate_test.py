@@ -139,6 +139,13 @@ def prepared(accelerator, data=program.ROWS):
                                torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.95))
 
 
+def test_compress_reaches_the_engine():
+    accelerator = Accelerator(compress="bf16")
+    with pytest.raises(hemiola.Error, match="exact steps cannot use"):
+        prepared(accelerator)
+        next(iter(accelerator.epochs(1)))
+
+
 @pytest.mark.parametrize("precision", ["no", "bf16", "fp16"])
 def test_alone_the_weights_agree_with_those_of_stock_accelerate(precision):
     def train(accelerator):

@@ -302,6 +302,11 @@ def test_the_objects_in_the_option_state_are_restored_when_the_job_resumes():
     assert fit(Counter(3)) == fit(Counter(), resume=True) == 3
 
 
+def test_compress_reaches_the_engine():
+    with pytest.raises(hemiola.Error, match="exact steps cannot use"):
+        program.make(hemiola.lightning.Strategy(compress="bf16")).fit(program.Classifier())
+
+
 def test_resuming_with_another_accumulation_is_refused():
     def fit(accumulation, **options):
         strategy = hemiola.lightning.Strategy(folder="run", **options)

@@ -191,6 +191,40 @@ def test_a_compression_that_exact_steps_lack_is_refused(join, options, message):
         join(nn.Linear(1, 1), **options)
 
 
+@pytest.mark.parametrize("compress, scale, warns", [
+    (None, 1e-3, False), ("quantise(8)", 1e-3, True), ("quantise(8)", 3e-2, False),
+    ("quantise(4)", 3e-2, True), ("quantise(4)", 1, False), ("quantise(4)", 0, False)])
+def test_gradients_that_the_rounding_would_bury_get_a_warning(join, recwarn, compress, scale, warns):
+    torch.manual_seed(0)
+    model, data = nn.Linear(32, 32), torch.randn(64, 32) * torch.tensor([1, scale]).repeat(16)
+    for step in join(model, compress=compress).loader(data, 16, 4):
+        for x in step:
+            model(x).square().mean().backward()
+    assert any("values in 'weight'" in str(each.message) for each in recwarn) == warns
+
+
+def test_a_checkpoint_whose_grid_is_damaged_gives_way_to_the_one_before(capfd):
+    def train(epochs, folder):
+        torch.manual_seed(0)
+        model, data = nn.Linear(100, 1), torch.randn(8, 100)
+        optimizer = torch.optim.SGD(model.parameters(), 0.01)
+        with hemiola.torch.join(model, optimizer, folder=folder, resume="auto",
+                                compress="quantise(4)") as run:
+            for _ in run.epochs(epochs):
+                for step in run.loader(data, 4, 2):
+                    for x in step:
+                        model(x).square().mean().backward()
+                    optimizer.step()
+                run.checkpoint()
+        return model.weight
+
+    train(2, "run")
+    newest = max(Path("run/checkpoints").glob("*/state.grid"))
+    newest.write_bytes(bytes(newest.stat().st_size))
+    assert torch.equal(train(3, "run"), train(3, "uninterrupted"))
+    assert "state.grid" in "".join(capfd.readouterr())
+
+
 def test_a_resume_may_change_the_compression_and_says_so(capfd):
     for epochs, (compress, is_new) in enumerate([(None, False), ("quantise(8)", True),
                                                  ("quantise(8)", False), ("quantise(4)", True),

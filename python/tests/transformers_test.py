@@ -272,6 +272,11 @@ def test_the_objects_in_the_join_option_state_are_restored_when_the_job_resumes(
     assert train(3.0) == train(0.0, resume=True) == 3
 
 
+def test_compress_reaches_the_engine():
+    with pytest.raises(hemiola.Error, match="exact steps cannot use"):
+        program.make(partial(program.Trainer, compress="bf16")).train()
+
+
 def test_resuming_with_another_number_of_steps_in_an_epoch_is_refused():
     def train(accumulation, **options):
         kind = partial(program.Trainer, join_options={"folder": "run", **options})

@@ -83,3 +83,7 @@ class ExactSteps:
     @property
     def is_local(self) -> bool:
         return self._engine.call("is_local")
+
+    @property
+    def compressed_bits(self) -> int:
+        return self._engine.call("compressed_bits")

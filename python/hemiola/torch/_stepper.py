@@ -18,6 +18,7 @@ from ._devices.transfers import numbers
 from ._gradients import Gradients, MeanGradients
 from ._leaks import LeakDetector
 from ._replica import Replica
+from ._rounding import RoundingCheck
 from ._state import TrainingState
 from ._sums import StepSums
 
@@ -42,6 +43,7 @@ class Stepper:
         self._gradients = gradients
         self._sums = sums
         self._leaks = LeakDetector(state.parameters.trainable, state.optimizers)
+        self._rounding = RoundingCheck(gradients.declarations, engine.compressed_bits)
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
@@ -93,7 +95,9 @@ class Stepper:
             return
         self._state.outside_buffers.require_unchanged()
         changes, recorded = self._state.buffers.take(micro_batch, micro_batches, values)
-        self._sums.contribute(self._gradients.take() + changes, examples, weight, recorded)
+        gradients = self._gradients.take()
+        self._rounding.observe(gradients)
+        self._sums.contribute(gradients + changes, examples, weight, recorded)
 
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
