@@ -88,10 +88,10 @@ RowCoding parse_row_coding(std::string_view text) {
   for (const uint32_t bits : {2u, 4u, 8u}) {
     if (text == fmt::format("quantise({})", bits)) return {Kind::quantise, bits};
   }
-  throw Error(
-      "the codec for table rows must be none, bf16, quantise(2), quantise(4) or "
-      "quantise(8), not \"" +
-      std::string(text) + "\"");
+  throw Error(fmt::format(
+      "sync.compress = \"{}\" needs an averaging scheme; exact steps and tables take quantise(8) "
+      "or quantise(4), and tables also bf16 or quantise(2)",
+      text));
 }
 
 RowForm::RowForm(uint32_t row_length, uint32_t values, RowCoding coding)

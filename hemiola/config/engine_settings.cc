@@ -93,7 +93,7 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
     // The program's partitions are not known yet, so they rotate only if the user asks for it.
     if (!sync.placement) sync.placement = parse_placement("static");
   }
-  engine.complete({.has_partitions = true, .may_take_exact_steps = true});
+  engine.complete({.has_partitions = true});
   refuse_unused(given, all);
   engine.record_values(all);
   return engine;

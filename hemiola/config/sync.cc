@@ -46,13 +46,12 @@ bool any_strict(const SyncOptions& o) {
   return o.strict || std::ranges::any_of(o.tables, [](auto& table) { return table.second.strict; });
 }
 
-void complete_compression(SyncOptions& o, const Workload& workload) {
+void complete_compression(SyncOptions& o) {
   const CodecRule& codec = o.average.codec;
   if (codec == CodecRule::Kind::none) return;
   if (o.averages()) return require_codec_fits(*o.scheme->average, codec);
   const std::string compress = codec.name();
   o.coding = parse_row_coding(compress);
-  if (!workload.may_take_exact_steps) require_nodes_for_compression(o);
   if (any_strict(o)) {
     throw Error("sync.compress = \"" + compress +
                 "\" sends a part of each update later, so the result would depend on the "
@@ -226,13 +225,6 @@ std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
 
 }  // namespace
 
-void require_nodes_for_compression(const SyncOptions& o) {
-  if (!o.scheme->shared || o.average.codec == CodecRule::Kind::none) return;
-  throw Error("sync.compress = \"" + o.average.codec.name() +
-              "\" is for messages between nodes, but sync.scheme = \"shared\" has only one "
-              "node; leave it out");
-}
-
 bool is_table_setting(std::string_view key) {
   return std::any_of(std::begin(kTableKeys), std::end(kTableKeys), [&](std::string_view name) {
     return key == name || (key.starts_with(name) && key[name.size()] == '.');
@@ -247,7 +239,7 @@ void complete(SyncOptions& o, const SyncContext& context) {
   } else {
     complete_tables(o, context);
   }
-  complete_compression(o, context.workload);
+  complete_compression(o);
   if (context.workload.needs_exact_sums) refuse_inexact(o, context.workload);
 }
 

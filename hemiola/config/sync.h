@@ -59,9 +59,6 @@ struct SyncContext {
   std::function<bool(std::string_view)> is_given = [](std::string_view) { return false; };
 };
 
-// Throws Error if tables would be compressed although they never leave their node.
-void require_nodes_for_compression(const SyncOptions& o);
-
 // Whether the setting applies only to schemes that use tables.
 bool is_table_setting(std::string_view key);
 

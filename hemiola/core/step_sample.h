@@ -17,9 +17,9 @@ struct StepWork {
   uint32_t steps_per_round = 1;  // of the averaging scheme
   // Each of n machines must send (n - 1) / n of this for each step, and receive as much.
   double bytes = 0;
-  bool overlaps = false;        // they go on computing meanwhile
-  bool is_warm_start = false;   // these exact steps will be followed by local ones
-  bool could_compress = false;  // sync.compress is not set, and would apply to these exact steps
+  bool overlaps = false;       // they go on computing meanwhile
+  bool is_warm_start = false;  // these exact steps will be followed by local ones
+  bool is_compressed = false;  // these exact steps are
 };
 
 struct NodeSpeed {

@@ -37,8 +37,9 @@ CommunicationBound advise_on_communication(double share, const SyncMethod& sync_
   }
   if (average ? !average->merges() : sync_method.has_exact_steps) {
     return {share, "diloco",
-            fmt::format("try {}the scheme diloco, which sends far fewer bytes",
-                        sync_method.could_compress ? "sync.compress=\"quantise(8)\", or " : "")};
+            fmt::format(
+                "try {}the scheme diloco, which sends far fewer bytes",
+                average || sync_method.is_compressed ? "" : "sync.compress=\"quantise(8)\", or ")};
   }
   if (!average && sync_method.bounds_staleness) {
     return {share, "async", "try the scheme async, under which fewer reads wait, or larger steps"};

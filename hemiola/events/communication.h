@@ -32,7 +32,7 @@ struct SyncMethod {
   bool has_exact_steps = false;
   std::optional<AverageRule> average = {};
   bool bounds_staleness = false;
-  bool could_compress = false;  // its exact steps
+  bool is_compressed = false;  // its exact steps are
 };
 
 // `share` is the result of observe().

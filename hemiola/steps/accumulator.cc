@@ -63,6 +63,14 @@ void Accumulator::for_each_tensor_in(Chunk chunk, const Visit& visit) const {
 }
 
 template <class Visit>
+void Accumulator::for_each_sum_in(Chunk chunk, const StepOutcome& outcome,
+                                  const Visit& visit) const {
+  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
+    if (has_sum(outcome.largest[tensor])) visit(tensor, part);
+  });
+}
+
+template <class Visit>
 void Accumulator::for_each_block_in(size_t tensor, Chunk part, const Visit& visit) const {
   const size_t end = part.first + part.count;
   for (size_t first = part.first; first < end; first += kBlockValues)
@@ -78,17 +86,20 @@ size_t Accumulator::end_of_chunk(size_t position) const {
 
 // What is rounded takes at least `bits` on its way to the owner, and as many on its way back.
 double Accumulator::traffic(const StepOutcome& outcome) const {
-  size_t plain = 0;
-  for (size_t t = 0; t < outcome.largest.size(); ++t)
-    plain += has_sum(outcome.largest[t]) && !grid_.covers(t) ? chunk_of(t).count : 0;
-  return static_cast<double>(plain * (bytes_per_value() + sizeof(float)) +
-                             grid_.values_in_use() * 2 * options_.bits / 8);
+  constexpr size_t kBytesOfEmptyBlock = 3;  // two widths and a magnitude
+  size_t bytes =
+      grid_.blocks_in_use() * (2 * kBlockValues * options_.bits / 8 - kBytesOfEmptyBlock);
+  for_each_sum_in({0, size()}, outcome, [&](size_t tensor, Chunk all) {
+    bytes += grid_.covers(tensor) ? blocks_for(all.count) * kBytesOfEmptyBlock
+                                  : all.count * (bytes_per_value() + sizeof(float));
+  });
+  return static_cast<double>(bytes);
 }
 
 int Accumulator::add_rounded(size_t tensor, std::span<const float> values, float weight,
                              const OpenStep& open, uint32_t index, uint32_t terms) {
   const auto add = kernels_for<GridKernels>().add;
-  const Grid::Units units = grid_.units(tensor, open, terms);
+  const RoundingGrid::Units units = grid_.units(tensor, open, terms);
   const size_t phase = dither_phase(open.step, index, tensor);
   const bool first = !has_sum_[tensor];
   auto* const sums = reinterpret_cast<uint64_t*>(segment_.get());
@@ -131,9 +142,7 @@ void Accumulator::release_memory() { release_segment_(); }
 
 bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {
   bool any = false;
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    any |= part.count > 0 && has_sum(outcome.largest[tensor]);
-  });
+  for_each_sum_in(chunk, outcome, [&](size_t, Chunk part) { any |= part.count > 0; });
   return any;
 }
 
@@ -176,8 +185,7 @@ Bytes Accumulator::partial_sum(Chunk chunk, std::span<const Bytes> terms,
   const auto pack = kernels_for<GridKernels>().pack;
   MutableBytes room(most_packed_bytes(chunk));
   std::byte* out = room.data();
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    if (!has_sum(outcome.largest[tensor])) return;
+  for_each_sum_in(chunk, outcome, [&](size_t tensor, Chunk part) {
     for_each_block_in(tensor, part, [&](size_t, Chunk at) {
       out = pack(sums + (at.first - chunk.first), at.count, out);
     });
@@ -189,8 +197,7 @@ bool Accumulator::add_packed(Chunk chunk, const Bytes& message, const StepOutcom
                              uint64_t* total) const {
   const auto add = kernels_for<GridKernels>().add_packed;
   const std::byte *in = message.data(), *const end = in + message.size();
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    if (!has_sum(outcome.largest[tensor])) return;
+  for_each_sum_in(chunk, outcome, [&](size_t tensor, Chunk part) {
     for_each_block_in(tensor, part, [&](size_t, Chunk at) {
       if (in) in = add(total + (at.first - chunk.first), at.count, in, end);
     });
@@ -206,11 +213,17 @@ void Accumulator::store(size_t tensor, Chunk part, SumTerms terms, double unit,
                                                              unit / divisor);
 }
 
+void Accumulator::store(size_t tensor, Chunk part, const uint64_t* total, double unit,
+                        const StepOutcome& outcome) {
+  const auto* const array = reinterpret_cast<const std::byte*>(total);
+  store(tensor, part, SumTerms{&array, 1}, unit, outcome);
+}
+
 std::byte* Accumulator::round_total(size_t tensor, Chunk part, uint64_t* total,
                                     const StepOutcome& outcome, const OpenStep& open,
                                     std::byte* out) {
   const GridKernels& kernels = kernels_for<GridKernels>();
-  const Grid::Units units = grid_.units(tensor, open, outcome.micro_batches);
+  const RoundingGrid::Units units = grid_.units(tensor, open, outcome.micro_batches);
   const size_t phase = dither_phase(open.step, kDitherOfResult, tensor);
   for_each_block_in(tensor, part, [&](size_t block, Chunk at) {
     uint64_t* const values = total + (at.first - part.first);
@@ -220,8 +233,7 @@ std::byte* Accumulator::round_total(size_t tensor, Chunk part, uint64_t* total,
     if (coarse > fine)
       kernels.coarsen(values, at.count, power_of_two(fine - coarse), dither_at(phase, block));
     magnitudes()[grid_.first_block(tensor) + block] = magnitude;
-    const auto* const array = reinterpret_cast<const std::byte*>(values);
-    store(tensor, at, {&array, 1}, unit_of(coarse), outcome);
+    store(tensor, at, values, unit_of(coarse), outcome);
     if (!out) return;
     *out++ = std::byte{magnitude};
     out = kernels.pack(values, at.count, out);
@@ -233,15 +245,15 @@ std::optional<Bytes> Accumulator::finish(Chunk chunk, std::vector<Bytes> terms,
                                          std::span<const Bytes> partial_sums,
                                          const StepOutcome& outcome, const OpenStep& open,
                                          bool is_needed) {
+  if (terms.empty() && partial_sums.empty()) return std::nullopt;
   if (is_compressed())
     return finish_compressed(chunk, terms, partial_sums, outcome, open, is_needed);
   terms.insert(terms.end(), partial_sums.begin(), partial_sums.end());
   const auto fits = [&](const Bytes& term) {
     return term.size() == chunk.count * bytes_per_value();
   };
-  if (terms.empty() || !std::ranges::all_of(terms, fits)) return std::nullopt;
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    if (!has_sum(outcome.largest[tensor])) return;
+  if (!std::ranges::all_of(terms, fits)) return std::nullopt;
+  for_each_sum_in(chunk, outcome, [&](size_t tensor, Chunk part) {
     const auto addresses = addresses_in(terms, (part.first - chunk.first) * bytes_per_value());
     const double unit = is_fixed() ? open.ranges[tensor].unit(outcome.micro_batches) : 1;
     store(tensor, part, {addresses.data(), addresses.size()}, unit, outcome);
@@ -262,15 +274,13 @@ std::optional<Bytes> Accumulator::finish_compressed(Chunk chunk, std::span<const
     if (!add_packed(chunk, message, outcome, total)) return std::nullopt;
   }
   std::byte* out = is_needed ? room.data() : nullptr;
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    if (!has_sum(outcome.largest[tensor])) return;
+  for_each_sum_in(chunk, outcome, [&](size_t tensor, Chunk part) {
     uint64_t* const values = total + (part.first - chunk.first);
     if (grid_.covers(tensor)) {
       out = round_total(tensor, part, values, outcome, open, out);
       return;
     }
-    const auto* const array = reinterpret_cast<const std::byte*>(values);
-    store(tensor, part, {&array, 1}, open.ranges[tensor].unit(outcome.micro_batches), outcome);
+    store(tensor, part, values, open.ranges[tensor].unit(outcome.micro_batches), outcome);
     if (out) out = std::ranges::copy(std::as_bytes(result(part)), out).out;
   });
   return is_needed ? Bytes::copy_of(std::span(room.data(), out)) : Bytes();
@@ -280,7 +290,7 @@ const std::byte* Accumulator::take_rounded(size_t tensor, Chunk part, const std:
                                            const std::byte* end, const StepOutcome& outcome,
                                            const OpenStep& open) {
   const auto add = kernels_for<GridKernels>().add_packed;
-  const Grid::Units units = grid_.units(tensor, open, outcome.micro_batches);
+  const RoundingGrid::Units units = grid_.units(tensor, open, outcome.micro_batches);
   for_each_block_in(tensor, part, [&](size_t block, Chunk at) {
     if (in == end) in = nullptr;
     if (!in) return;
@@ -288,8 +298,7 @@ const std::byte* Accumulator::take_rounded(size_t tensor, Chunk part, const std:
     magnitudes()[grid_.first_block(tensor) + block] = magnitude;
     uint64_t values[kBlockValues] = {};
     in = add(values, at.count, in + 1, end);
-    const auto* const array = reinterpret_cast<const std::byte*>(values);
-    store(tensor, at, {&array, 1}, unit_of(units.of_total(block, magnitude)), outcome);
+    store(tensor, at, values, unit_of(units.of_total(block, magnitude)), outcome);
   });
   return in;
 }
@@ -305,8 +314,8 @@ bool Accumulator::take_result(Chunk chunk, const Bytes& message, const StepOutco
   };
   if (message.empty()) return false;
   if (!is_compressed()) return take_floats(chunk) == end;
-  for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
-    if (!in || !has_sum(outcome.largest[tensor])) return;
+  for_each_sum_in(chunk, outcome, [&](size_t tensor, Chunk part) {
+    if (!in) return;
     in = grid_.covers(tensor) ? take_rounded(tensor, part, in, end, outcome, open)
                               : take_floats(part);
   });

@@ -37,8 +37,8 @@ class Accumulator {
   size_t size() const { return starts_.back(); }
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
   bool is_compressed() const { return options_.bits > 0; }
-  Grid& grid() { return grid_; }
-  const Grid& grid() const { return grid_; }
+  RoundingGrid& grid() { return grid_; }
+  const RoundingGrid& grid() const { return grid_; }
   // The first place at or after `position` where a chunk may end.
   size_t end_of_chunk(size_t position) const;
   // A sum goes to its owner, and a result comes back. See StepWork::bytes.
@@ -109,6 +109,9 @@ class Accumulator {
   // Calls visit(tensor, the part of the chunk that belongs to it).
   template <class Visit>
   void for_each_tensor_in(Chunk chunk, const Visit& visit) const;
+  // The same for the tensors that have a sum in this step.
+  template <class Visit>
+  void for_each_sum_in(Chunk chunk, const StepOutcome& outcome, const Visit& visit) const;
   // Calls visit(the block's number in the tensor, its values) for a part of a tensor.
   template <class Visit>
   void for_each_block_in(size_t tensor, Chunk part, const Visit& visit) const;
@@ -125,6 +128,8 @@ class Accumulator {
                   uint64_t* total) const;
   // Stores the sum of `terms`, which are in units of `unit`, as a part of a tensor's result.
   void store(size_t tensor, Chunk part, SumTerms terms, double unit, const StepOutcome& outcome);
+  void store(size_t tensor, Chunk part, const uint64_t* total, double unit,
+             const StepOutcome& outcome);
   // Rounds and stores a part of a tensor's total, and packs it into `out` unless that is null.
   std::byte* round_total(size_t tensor, Chunk part, uint64_t* total, const StepOutcome& outcome,
                          const OpenStep& open, std::byte* out);
@@ -134,7 +139,7 @@ class Accumulator {
                                 const OpenStep& open);
 
   const Options& options_;
-  Grid grid_;
+  RoundingGrid grid_;
   std::vector<size_t> starts_;  // the offset of each tensor, and the end of the last one
   // By tensor. If false, its part of sums() is left over from an earlier step and counts as zero.
   std::vector<bool> has_sum_;

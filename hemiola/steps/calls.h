@@ -51,8 +51,8 @@ struct Arrive : StepCall {
 // Completes when the nodes that need the program's state have received it.
 struct GiveState : StepCall {
   GiveState() : StepCall(Op::give_state) {}
-  std::vector<std::span<const std::byte>> parts;
-  std::string note;  // see runtime/steps/state_note.h
+  std::vector<std::span<const std::byte>> parts;  // the last is the state of the grid
+  std::string note;                               // see runtime/steps/state_note.h
 };
 
 // Waits for a micro-batch of `step` to compute, or for the commit of that step.

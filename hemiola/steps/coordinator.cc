@@ -249,7 +249,7 @@ void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
     sample_.work = {.micro_batches = outcome.micro_batches,
                     .bytes = accumulator_.traffic(outcome),
                     .is_warm_start = options_.local_work.overlaps,
-                    .could_compress = options_.could_compress};
+                    .is_compressed = accumulator_.is_compressed()};
     outcome_ = std::move(outcome);
     return report_step(scheduler_, false, now);
   }

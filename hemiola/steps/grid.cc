@@ -44,7 +44,8 @@ size_t dither_phase(uint64_t step, uint32_t micro_batch, size_t tensor) {
          kDitherPeriod;
 }
 
-Grid::Grid(const Options& options) : bits_(static_cast<int>(options.bits)), starts_{0} {
+RoundingGrid::RoundingGrid(const Options& options)
+    : bits_(static_cast<int>(options.bits)), starts_{0} {
   for (const SummedTensor& tensor : options.tensors) {
     const bool is_covered = bits_ > 0 && tensor.averaged && tensor.size >= kBlockValues;
     starts_.push_back(blocks() + (is_covered ? blocks_for(tensor.size) : 0));
@@ -52,22 +53,23 @@ Grid::Grid(const Options& options) : bits_(static_cast<int>(options.bits)), star
   if (blocks() > 0) state_ = Bytes::copy_of(std::vector<std::byte>(2 * entries()));
 }
 
-Grid::Units Grid::units(size_t tensor, const OpenStep& open, uint32_t terms) const {
+RoundingGrid::Units RoundingGrid::units(size_t tensor, const OpenStep& open, uint32_t terms) const {
   const Range range = open.ranges[tensor];
-  const int fall = expected()[blocks() + tensor] - (range.limit - Range::kHeadroom);
-  const int of_result = kBitsAboveMean - bits_ - 127;
+  // The range of a repetition is around the largest value of the first attempt.
+  const int largest = range.limit - Range::kHeadroom;
+  const int fall = open.repeats > 0 ? std::max(expected()[blocks() + tensor] - largest, 0) : 0;
+  const int offset = kBitsAboveMean - bits_ - 127;
   // The magnitudes of a whole block must fit into the range.
   const int finest = std::ilogb(range.unit(terms) * kBlockValues);
-  return {expected() + first_block(tensor), of_result - (open.repeats > 0 ? std::max(fall, 0) : 0),
-          std::max(finest, kFinestUnit), of_result};
+  return {expected() + first_block(tensor), offset - fall, offset, std::max(finest, kFinestUnit)};
 }
 
-bool Grid::has_fallen(size_t tensor, Exponent largest, const OpenStep& open) const {
+bool RoundingGrid::has_fallen(size_t tensor, Exponent largest, const OpenStep& open) const {
   return covers(tensor) && open.repeats == 0 && has_sum(largest) && largest != kAllZero &&
          largest + kSuddenFall <= expected()[blocks() + tensor];
 }
 
-void Grid::commit(std::span<const uint8_t> magnitudes, const StepOutcome& outcome) {
+void RoundingGrid::commit(std::span<const uint8_t> magnitudes, const StepOutcome& outcome) {
   if (blocks() == 0) return;
   MutableBytes next(state_.size());
   std::ranges::copy(state_.span(), next.data());
@@ -92,7 +94,7 @@ void Grid::commit(std::span<const uint8_t> magnitudes, const StepOutcome& outcom
   previous_ = std::exchange(state_, std::move(next).freeze());
 }
 
-void Grid::load(std::span<const std::byte> state) {
+void RoundingGrid::load(std::span<const std::byte> state) {
   if (state.size() != state_.size()) {
     throw Error("the checkpoint's grid for sync.compress is damaged; resume from an older one");
   }

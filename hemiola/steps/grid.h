@@ -37,9 +37,9 @@ std::span<const float> dither_table();
 size_t dither_phase(uint64_t step, uint32_t micro_batch, size_t tensor);
 inline constexpr uint32_t kDitherOfResult = UINT32_MAX;  // in place of a micro-batch
 
-class Grid {
+class RoundingGrid {
  public:
-  explicit Grid(const Options& options);
+  explicit RoundingGrid(const Options& options);
 
   // Whether the tensor is rounded. Plain sums are not, nor tensors that are smaller than a block.
   bool covers(size_t tensor) const { return starts_[tensor + 1] > starts_[tensor]; }
@@ -49,11 +49,13 @@ class Grid {
   // The unbiased exponents of a tensor's units. They are valid until the next commit.
   struct Units {
     const uint8_t* expected;
-    int offset, finest, of_result;
+    int term_offset, total_offset, finest;
 
-    int of_terms(size_t block) const { return std::clamp(expected[block] + offset, finest, 126); }
+    int of_terms(size_t block) const {
+      return std::clamp(expected[block] + term_offset, finest, 126);
+    }
     int of_total(size_t block, uint8_t magnitude) const {
-      return std::max(magnitude + of_result, of_terms(block));
+      return std::max(magnitude + total_offset, of_terms(block));
     }
   };
   Units units(size_t tensor, const OpenStep& open, uint32_t terms) const;
@@ -63,8 +65,8 @@ class Grid {
 
   // `magnitudes` are those of the blocks of the step's total.
   void commit(std::span<const uint8_t> magnitudes, const StepOutcome& outcome);
-  // How many values of the last step's result were in blocks that were not zero.
-  size_t values_in_use() const { return blocks_in_use_ * kBlockValues; }
+  // How many blocks of the last step's result were not zero.
+  size_t blocks_in_use() const { return blocks_in_use_; }
 
   const Bytes& state() const { return state_; }
   const Bytes& state_before_commit() const { return previous_; }

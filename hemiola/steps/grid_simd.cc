@@ -61,7 +61,7 @@ uint64_t sum_of_block(const uint64_t* values, size_t count) {
 void coarsen_block(uint64_t* __restrict values, size_t count, float scale,
                    const float* __restrict dither) {
   constexpr uint64_t kHalfRange = uint64_t{1} << 31;
-  uint64_t beyond_int32 = 0;
+  uint64_t beyond_int32 = 0;  // only AVX-512 converts vectors of 64-bit integers
   for (size_t i = 0; i < count; ++i) beyond_int32 |= (values[i] + kHalfRange) >> 32;
   if (beyond_int32) {
     for (size_t i = 0; i < count; ++i)

@@ -106,7 +106,7 @@ TEST(GridKernels, Packing_equals_the_scalar_version_and_loses_nothing) {
   });
 }
 
-TEST(Grid, The_dither_has_no_bias_keeps_zeros_and_cancels_in_pairs) {
+TEST(RoundingGrid, The_dither_has_no_bias_keeps_zeros_and_cancels_in_pairs) {
   const std::span<const float> table = dither_table();
   EXPECT_EQ(std::accumulate(table.begin(), table.end(), 0.0), 0);
   EXPECT_LT(std::ranges::max(table), 0.5F);
@@ -123,7 +123,7 @@ class CompressedSteps {
     for (int warm_up = 0; warm_up < 2; ++warm_up) step();
   }
 
-  // Returns the relative error.
+  // Returns the relative error of the values from `first_checked` on.
   double step(
       const Distort& distort = [](size_t) { return 1; }, uint32_t terms = 8) {
     std::vector<std::vector<float>> gradients(terms, std::vector<float>(kValues));
@@ -151,7 +151,7 @@ class CompressedSteps {
     open_ = {open_.step + 1, 0, {open_.ranges[0].after(largest)}};
 
     double error = 0, size = 0;
-    for (size_t i = 0; i < kValues; ++i) {
+    for (size_t i = first_checked; i < kValues; ++i) {
       EXPECT_TRUE(mean[i] != 0 || sum_.result(0)[i] == 0);
       error += std::pow(sum_.result(0)[i] - mean[i], 2);
       size += mean[i] * mean[i];
@@ -159,6 +159,7 @@ class CompressedSteps {
     return std::sqrt(error / size);
   }
 
+  size_t first_checked = 0;
   bool was_repeated = false;
   double bits_sent = 0, bits_expected = 0;  // per value, in the last step
 
@@ -182,7 +183,7 @@ class CompressedSteps {
 
 constexpr double kErrorAt8Bits = 0.025;
 
-TEST(Grid, A_step_takes_about_twice_the_bits_and_admission_expects_no_more) {
+TEST(RoundingGrid, A_step_takes_about_twice_the_bits_and_admission_expects_no_more) {
   for (const uint32_t bits : {8, 4}) {
     CompressedSteps steps(bits);
     EXPECT_LT(steps.step(), kErrorAt8Bits * (1 << (8 - bits)));
@@ -193,7 +194,7 @@ TEST(Grid, A_step_takes_about_twice_the_bits_and_admission_expects_no_more) {
   }
 }
 
-TEST(Grid, A_sudden_fall_repeats_one_step_and_costs_no_accuracy) {
+TEST(RoundingGrid, A_sudden_fall_repeats_one_step_and_costs_no_accuracy) {
   CompressedSteps steps(8);
   for (const bool is_first : {true, false}) {
     EXPECT_LT(steps.step([](size_t) { return 1e-3; }), kErrorAt8Bits);
@@ -201,7 +202,7 @@ TEST(Grid, A_sudden_fall_repeats_one_step_and_costs_no_accuracy) {
   }
 }
 
-TEST(Grid, Nothing_is_clipped_and_a_spike_does_not_spoil_the_next_step) {
+TEST(RoundingGrid, Nothing_is_clipped_and_a_spike_does_not_spoil_the_next_step) {
   CompressedSteps steps(8);
   EXPECT_LT(steps.step([](size_t i) { return i % 1000 == 0 ? 500 : 1; }), kErrorAt8Bits);
   EXPECT_LT(steps.step(), kErrorAt8Bits);
@@ -210,7 +211,7 @@ TEST(Grid, Nothing_is_clipped_and_a_spike_does_not_spoil_the_next_step) {
   EXPECT_FALSE(steps.was_repeated);
 }
 
-TEST(Grid, Each_block_has_its_own_unit_and_unused_rows_cost_almost_nothing) {
+TEST(RoundingGrid, Each_block_has_its_own_unit_and_unused_rows_cost_almost_nothing) {
   CompressedSteps steps(8);
   const auto rows = [](size_t i) {
     return i < kBlockValues ? 1 : i < 10 * kBlockValues ? 1e-4 : 0;
@@ -218,10 +219,12 @@ TEST(Grid, Each_block_has_its_own_unit_and_unused_rows_cost_almost_nothing) {
   steps.step(rows);
   EXPECT_LT(steps.bits_sent, 1);
   for (int step = 0; step < 20; ++step) steps.step(rows);
-  EXPECT_NEAR(steps.bits_expected, 16.0 * 10 * kBlockValues / CompressedSteps::kValues, 1e-9);
+  steps.first_checked = kBlockValues;
+  EXPECT_LT(steps.step(rows), kErrorAt8Bits);
+  EXPECT_NEAR(steps.bits_expected, steps.bits_sent, 0.1 * steps.bits_sent);
 }
 
-TEST(Grid, The_error_does_not_depend_on_the_number_of_micro_batches) {
+TEST(RoundingGrid, The_error_does_not_depend_on_the_number_of_micro_batches) {
   CompressedSteps steps(8);
   for (const uint32_t terms : {64, 64, 1, 64, 3})
     EXPECT_LT(steps.step([](size_t) { return 1; }, terms), kErrorAt8Bits) << terms;

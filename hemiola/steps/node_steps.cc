@@ -43,7 +43,7 @@ std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double 
     if (largest[t] == kNotFinite) {
       factors[t].scale = std::numeric_limits<float>::quiet_NaN();
     } else if (accumulator.grid().covers(t)) {
-      const Grid::Units units = accumulator.grid().units(t, open, terms);
+      const RoundingGrid::Units units = accumulator.grid().units(t, open, terms);
       for (size_t block = 0; block < blocks_for(options.tensors[t].size); ++block)
         factors[t].block_scales.push_back(power_of_two(-units.of_terms(block)));
       factors[t].phase = dither_phase(open.step, index, t);

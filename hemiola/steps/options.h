@@ -61,8 +61,7 @@ enum class Rounds : uint8_t { need_nobody, need_each_node_sometimes, need_all_no
 struct Options {
   std::vector<SummedTensor> tensors;
   SumPrecision precision = SumPrecision::fixed64;
-  uint32_t bits = 0;            // of sync.compress, which needs SumPrecision::fixed64; 0 without it
-  bool could_compress = false;  // see StepWork
+  uint32_t bits = 0;  // of sync.compress, which needs SumPrecision::fixed64; 0 without it
   Tuning tuning = {};
   // Of the averaging scheme, for local steps.
   StepWork local_work = {.kind = StepWork::Kind::local};

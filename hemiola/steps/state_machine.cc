@@ -188,7 +188,7 @@ void StepStateMachine::keep_received_state(Outbox& out) {
   if (!received_ || !knows_open_step_) return;
   steps_.snapshot = std::exchange(received_, std::nullopt);
   Bytes& state = steps_.snapshot->state;
-  Grid& grid = steps_.accumulator.grid();
+  RoundingGrid& grid = steps_.accumulator.grid();
   require_well_formed(state.size() >= grid.state().size());
   const size_t of_program = state.size() - grid.state().size();
   if (steps_.options.tuning.sabotage != Sabotage::forgets_grid)
@@ -248,7 +248,6 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
 
 bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
   if (!is_giving_) {
-    call.parts.push_back(steps_.accumulator.grid().state().span());
     transfer_.give(*std::exchange(state_request_, std::nullopt), call.parts, call.note, out);
   }
   is_giving_ = transfer_.is_giving();

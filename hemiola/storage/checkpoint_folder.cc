@@ -136,16 +136,13 @@ void verify_file(const std::string& path, const StoredFile& file) {
 void verify(const std::string& folder, const Manifest& manifest) {
   for (const StoredFile& file : manifest.files()) {
     const std::string path = folder + "/" + file.name;
-    if (file != manifest.program_file && file != manifest.grid_file) {
+    if (file != manifest.program_file) {
       verify_file(path, file);
       continue;
     }
-    // The program's files have formats of their own, and may be too large to be read into memory.
+    // The program's file has a format of its own, and may be too large to be read into memory.
     require_size(path, file);
-    const StoredProgramState state =
-        map_program_state(folder, manifest).value_or(StoredProgramState{});
-    require_checksum(path, file,
-                     crc32((file == manifest.grid_file ? state.grid : state.bytes).span()));
+    require_checksum(path, file, crc32(map_program_state(folder, manifest)->bytes.span()));
   }
 }
 

@@ -40,8 +40,7 @@ struct Workload {
   bool has_partitions = false;
   // No update may be lost or rounded, as in a topic model, whose parameters are counts.
   bool needs_exact_sums = false;
-  bool replicas_fit = true;           // a node has the memory for whole replicas of the model
-  bool may_take_exact_steps = false;  // to which sync.compress applies even on one node
+  bool replicas_fit = true;  // a node has the memory for whole replicas of the model
 };
 
 // A value type: a copy shares nothing with the original. All functions that check settings throw

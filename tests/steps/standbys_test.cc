@@ -13,6 +13,7 @@ namespace hemiola::test {
 namespace {
 
 constexpr const char* kAdmitAll = "cluster.admit=all";
+constexpr const char* kCompress = "sync.compress=quantise(8)";
 const FleetMachine kNear = {}, kNewNear = {.comes_later = true};
 const FleetMachine kNewHome = {
     .up = 2 * kMegabit, .down = 10 * kMegabit, .latency = milliseconds(20), .comes_later = true};
@@ -129,6 +130,23 @@ TEST(Standbys, A_hopeless_link_is_refused_without_a_pause_and_a_good_one_is_told
     EXPECT_NEAR(fleet.verdicts[1].step_without, before, before / 20);
     EXPECT_NEAR(fleet.verdicts[1].step_with, after, after / 20);
   });
+}
+
+TEST(Standbys, A_link_that_is_too_slow_for_plain_sums_may_carry_compressed_ones) {
+  const FleetMachine slow{.up = 4 * kMegabit, .down = 4 * kMegabit, .comes_later = true};
+  for (const bool compresses : {false, true}) {
+    FleetJob job{.machines = {kNear, slow}};
+    if (compresses) job.settings = {kCompress};
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      const double before = fleet.measure(10, 5);
+      fleet.add(1);
+      fleet.measure(20, 10);
+      EXPECT_EQ(fleet.takes_part(1), compresses);
+      EXPECT_EQ(fleet.measure(5, 5) < 0.8 * before, compresses);
+      ASSERT_EQ(fleet.verdicts.size(), 1u);
+      EXPECT_EQ(fleet.verdicts[0].text.find("sync.compress") == std::string::npos, compresses);
+    });
+  }
 }
 
 TEST(Standbys, A_machine_without_work_is_told_so_unless_it_is_the_faster_one) {
@@ -357,6 +375,30 @@ TEST(SlowLinks, A_distant_node_does_not_pay_a_round_trip_for_each_micro_batch) {
     fleet.measure(0, 3);
     EXPECT_GT(40 * 0.11 / fleet.measure(), 1.45);
   });
+}
+
+// A node's sums for the other take 8 MB, and just over 1 MB when they are packed.
+TEST(SlowLinks, A_window_that_holds_the_packed_sums_fills_a_long_link) {
+  constexpr double kRoundTrip = 0.15;
+  const auto step_seconds = [](double round_trip, size_t window_bytes) {
+    const FleetJob job{.machines = {kNear, {.latency = seconds(round_trip / 2)}},
+                       .values = 2'000'000,
+                       .micro_batches = 2,
+                       .micro_batch_seconds = 1,
+                       .noise = 0,
+                       .settings = {kAdmitAll, kCompress},
+                       .tuning = {.window_bytes = window_bytes}};
+    double step = 0;
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.measure(0, 3);
+      step = fleet.measure(0, 2);
+    });
+    return step;
+  };
+  const double unbounded = step_seconds(kRoundTrip, SIZE_MAX);
+  EXPECT_LT(unbounded, step_seconds(0, SIZE_MAX) + 5 * kRoundTrip);  // those of the protocol
+  EXPECT_LT(step_seconds(kRoundTrip, 2 << 20), unbounded + kRoundTrip / 2);
+  EXPECT_GT(step_seconds(kRoundTrip, 128 << 10), unbounded + 2 * kRoundTrip);
 }
 
 TEST(SlowLinks, The_state_crosses_one_once_however_many_nodes_are_behind_it) {

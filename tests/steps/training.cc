@@ -189,11 +189,11 @@ class Trainer {
     const std::vector<float> wide = result(kWide);
     observe(fmt::format("the rounded gradient of step {}", step),
             hash_bytes(std::as_bytes(std::span(wide))));
-    if (wide.empty()) return;
+    if (step == kStepWithoutWide && wide.empty()) return;
     const auto is_plausible = [&](float value) {
       return value >= 0 && value < 4 * size_of_wide(step);
     };
-    if (wide[0] == 0 || !std::ranges::all_of(wide, is_plausible))
+    if (wide.empty() || wide[0] == 0 || !std::ranges::all_of(wide, is_plausible))
       seen_.violation = fmt::format("the rounded gradient of step {} is wrong", step);
   }
 

@@ -127,6 +127,8 @@ std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> UnequalFl
 void UnequalFleet::train(Run& run, size_t machine) {
   constexpr size_t kChanging = 16;
   std::vector<float> weights(job_.values), gradient(job_.values);
+  for (size_t i = 0; i < gradient.size(); ++i)  // zeros would be compressed to nothing
+    gradient[i] = static_cast<float>(mix(i) % 2001) / 1000 - 1;
   ExactSteps exact = run.exact_steps(
       {.tensors = {{"weights", weights.size()}},
        .save = [&] { return std::vector{std::as_bytes(std::span(weights))}; },

@@ -35,7 +35,7 @@ constexpr const char* kMoreMicroBatches =
 std::string less_traffic(const StepWork& work) {
   if (work.is_warm_start)
     return "diloco sends far less after its warm start, which sync.warm_start=0 would skip";
-  if (work.could_compress)
+  if (work.kind == StepWork::Kind::exact && !work.is_compressed)
     return "sync.compress=\"quantise(8)\" sends a fifth of the bytes, and the scheme diloco far "
            "less";
   if (work.kind == StepWork::Kind::exact) return "the scheme diloco sends far less";

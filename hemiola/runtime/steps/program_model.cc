@@ -57,7 +57,7 @@ void ProgramModel::end_step(steps::StepOutcome outcome) {
 ProgramState ProgramModel::state() const {
   const bool is_behind = steps_done_ < node_->open.step;
   steps::OpenStep open = is_behind ? node_->previous : node_->open;
-  const steps::Grid& grid = node_->accumulator.grid();
+  const steps::RoundingGrid& grid = node_->accumulator.grid();
   if (is_local()) open.step = steps_done_;
   const StateNote note{digest_of(model_), std::move(open), micro_batches_ > 0 || fetched_,
                        outcome_};

@@ -38,6 +38,7 @@ bool StepMeeting::meet(WorkerGeneration& generation, bool wants_pause) {
       ProgramState state = model_.state();
       steps::GiveState give;
       give.parts = std::move(state.parts);
+      give.parts.push_back(state.grid.span());
       give.note = std::move(state.note);
       call_steps(generation, give);
     }

@@ -173,16 +173,21 @@ void describe_scheme(const AverageOptions& scheme, size_t values, steps::Options
                                : need_all_nodes;
 }
 
+void require_nodes_for_compression(const SyncOptions& sync) {
+  if (!sync.scheme->shared || sync.average.codec == CodecRule::Kind::none) return;
+  throw Error("sync.compress = \"" + sync.average.codec.name() +
+              "\" is for messages between nodes, but sync.scheme = \"shared\" has only one "
+              "node; leave it out");
+}
+
 void describe_compression(const CodecRule& codec, steps::Options& steps) {
-  const bool is_fixed = steps.precision == SumPrecision::fixed64;
-  steps.could_compress = is_fixed && codec == CodecRule::Kind::none;
   if (codec == CodecRule::Kind::none) return;
   if (codec != CodecRule("quantise(8)") && codec != CodecRule("quantise(4)")) {
     throw Error(fmt::format(
         "exact steps cannot use sync.compress = \"{}\"; choose \"quantise(8)\" or \"quantise(4)\"",
         codec.name()));
   }
-  if (!is_fixed) {
+  if (steps.precision != SumPrecision::fixed64) {
     throw Error(
         "sync.compress rounds the gradients of exact steps to integers, so it cannot be used with "
         "the precision float32; leave the precision out");
