@@ -108,7 +108,7 @@ TEST(WhatIf, The_processor_cost_of_messages_is_learned_from_the_run_record) {
   EXPECT_GT(error_with({}), 0.25);  // the negative control
 }
 
-TEST(WhatIf, Compressed_exact_steps_are_replayed_with_a_fifth_of_the_bytes) {
+TEST(WhatIf, Compressed_exact_steps_are_replayed_with_a_sixth_of_the_bytes) {
   const Scheme compressed{"exact", {"sync.compress=quantise(8)"}};
   const MicroBatchTraining training{.batches = 10};
   const Answer asked = what_if(simulate_and_record({.nodes = 2}, micro_batch_program(training)),
@@ -122,7 +122,7 @@ TEST(WhatIf, Compressed_exact_steps_are_replayed_with_a_fifth_of_the_bytes) {
       const auto found = std::ranges::find(answer.ranking, scheme, &Prediction::scheme);
       return found == answer.ranking.end() ? 0 : found->throughput.bytes_per_example;
     };
-    EXPECT_NEAR(bytes_under({"exact"}) / bytes_under(compressed), 5.5, 0.5);
+    EXPECT_NEAR(bytes_under({"exact"}) / bytes_under(compressed), 6, 0.6);
   }
 }
 

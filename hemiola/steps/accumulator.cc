@@ -84,11 +84,11 @@ size_t Accumulator::end_of_chunk(size_t position) const {
   return std::min(next[-1] + blocks_for(position - next[-1]) * kBlockValues, *next);
 }
 
-// What is rounded takes at least `bits` on its way to the owner, and as many on its way back.
+// What is rounded takes at least `bits` - 1 on its way to the owner, and as many on its way back.
 double Accumulator::traffic(const StepOutcome& outcome) const {
-  constexpr size_t kBytesOfEmptyBlock = 3;  // two widths and a magnitude
+  constexpr size_t kBytesOfEmptyBlock = 3;  // a zero each way, and a magnitude
   size_t bytes =
-      grid_.blocks_in_use() * (2 * kBlockValues * options_.bits / 8 - kBytesOfEmptyBlock);
+      grid_.blocks_in_use() * (2 * kBlockValues * (options_.bits - 1) / 8 - kBytesOfEmptyBlock);
   for_each_sum_in({0, size()}, outcome, [&](size_t tensor, Chunk all) {
     bytes += grid_.covers(tensor) ? blocks_for(all.count) * kBytesOfEmptyBlock
                                   : all.count * (bytes_per_value() + sizeof(float));

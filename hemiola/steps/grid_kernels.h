@@ -8,9 +8,13 @@
 namespace hemiola::steps {
 
 inline constexpr size_t kBlockValues = 64;
-// A packed block is a byte with the width of its widest zigzag code, and that many bit planes of 8
-// bytes. Bit k of byte j of a plane belongs to value 8 k + j.
-inline constexpr size_t kMostPackedBytes = 1 + kBlockValues * sizeof(uint64_t);
+// A packed block is a Rice code of the values' zigzag codes, so an outlier costs the others little:
+// - a byte with 1 + the number of planes, or only a zero byte if all values are zero;
+// - the low bits in planes of 8 bytes, where bit k of byte j belongs to value 8 k + j;
+// - the rest of each code as that many 0 bits and a 1 bit, from the lowest bit of a byte upwards.
+// It has the fewest planes that leave the sum of the codes, shifted by them, below 128.
+inline constexpr size_t kMostUnaryBytes = (kBlockValues + 128) / 8;
+inline constexpr size_t kMostPackedBytes = 1 + 63 * 8 + kMostUnaryBytes;
 
 // The integers are in two's complement, as in SumKernels. All scales are powers of two.
 struct GridKernels {

@@ -90,15 +90,54 @@ void transpose(uint64_t* words) {
   exchange(1, 0x5555555555555555);
 }
 
+// Both return the end of the unary part of a block.
+std::byte* put_unary(const uint8_t* numbers, size_t count, std::byte* out) {
+  uint8_t bits[8 * kMostUnaryBytes] = {};
+  size_t used = 0;
+  for (size_t i = 0; i < count; ++i) bits[(used += numbers[i] + 1) - 1] = 1;
+  for (size_t byte = 0; byte < kMostUnaryBytes; ++byte) {
+    uint64_t eight;
+    __builtin_memcpy(&eight, bits + 8 * byte, 8);
+    out[byte] = static_cast<std::byte>(eight * 0x0102040810204080 >> 56);
+  }
+  return out + (used + 7) / 8;
+}
+
+const std::byte* take_unary(uint8_t* numbers, size_t count, const std::byte* in,
+                            const std::byte* end) {
+  uint64_t words[kMostUnaryBytes / 8] = {};
+  if (static_cast<size_t>(end - in) >= sizeof words) {
+    __builtin_memcpy(words, in, sizeof words);
+  } else {
+    __builtin_memcpy(words, in, static_cast<size_t>(end - in));
+  }
+  size_t taken = 0, used = 0;
+  for (size_t word = 0; word < kMostUnaryBytes / 8; ++word) {
+    for (uint64_t ones = words[word]; ones != 0; ones &= ones - 1) {
+      const size_t place = 64 * word + static_cast<size_t>(__builtin_ctzll(ones));
+      numbers[taken] = static_cast<uint8_t>(place - used);
+      used = place + 1;
+      if (++taken == count) return in + (used + 7) / 8;
+    }
+  }
+  return nullptr;
+}
+
 [[gnu::flatten]] std::byte* pack_block(const uint64_t* values, size_t count, std::byte* out) {
-  uint64_t codes[kBlockValues], any = 0;
+  uint64_t codes[kBlockValues], high = 0, low = 0;  // their whole sum could overflow
   with_count(count, [&](size_t size) {
-    for (size_t i = 0; i < size; ++i) any |= codes[i] = values[i] << 1 ^ (0 - (values[i] >> 63));
+    for (size_t i = 0; i < size; ++i) {
+      codes[i] = values[i] << 1 ^ (0 - (values[i] >> 63));
+      high += codes[i] >> 7;
+      low += codes[i] & 127;
+    }
     for (size_t i = size; i < kBlockValues; ++i) codes[i] = 0;
   });
-  const size_t width = any == 0 ? 0 : 64 - static_cast<size_t>(__builtin_clzll(any));
-  *out++ = static_cast<std::byte>(width);
-  for (size_t bit = 0; bit < width; bit += 8) {
+  if (high == 0 && low == 0) return *out = std::byte{0}, out + 1;
+  high += low >> 7;
+  const size_t planes = high == 0 ? 0 : 64 - static_cast<size_t>(__builtin_clzll(high));
+  *out++ = static_cast<std::byte>(1 + planes);
+  for (size_t bit = 0; bit < planes; bit += 8) {
     uint8_t bytes[kBlockValues];
     for (size_t i = 0; i < kBlockValues; ++i) bytes[i] = static_cast<uint8_t>(codes[i] >> bit);
     uint64_t words[kWords];
@@ -106,31 +145,36 @@ void transpose(uint64_t* words) {
     transpose(words);
     __builtin_memcpy(out + 8 * bit, words, sizeof words);
   }
-  return out + 8 * width;
+  uint8_t rests[kBlockValues];
+  for (size_t i = 0; i < kBlockValues; ++i) rests[i] = static_cast<uint8_t>(codes[i] >> planes);
+  return put_unary(rests, count, out + 8 * planes);
 }
 
 [[gnu::flatten]] const std::byte* add_packed_block(uint64_t* __restrict sum, size_t count,
                                                    const std::byte* in, const std::byte* end) {
   if (in == end) return nullptr;
-  const auto width = static_cast<size_t>(*in++);
-  if (width > 64 || 8 * width > static_cast<size_t>(end - in)) return nullptr;
-  if (width == 0) return in;
+  if (*in == std::byte{0}) return in + 1;
+  const size_t planes = static_cast<size_t>(*in++) - 1;
+  if (planes > 63 || 8 * planes >= static_cast<size_t>(end - in)) return nullptr;
+  uint8_t rests[kBlockValues] = {};
+  const std::byte* const next = take_unary(rests, count, in + 8 * planes, end);
+  if (!next) return nullptr;
   uint64_t codes[kBlockValues];
-  for (size_t bit = 0; bit < width; bit += 8) {
+  for (size_t i = 0; i < kBlockValues; ++i) codes[i] = uint64_t{rests[i]} << planes;
+  for (size_t bit = 0; bit < planes; bit += 8) {
     uint64_t words[kWords] = {};
     for (size_t k = 0; k < kWords; ++k) {
-      if (bit + k < width) __builtin_memcpy(&words[k], in + 8 * (bit + k), 8);
+      if (bit + k < planes) __builtin_memcpy(&words[k], in + 8 * (bit + k), 8);
     }
     transpose(words);
     uint8_t bytes[kBlockValues];
     __builtin_memcpy(bytes, words, sizeof bytes);
-    for (size_t i = 0; i < kBlockValues; ++i)
-      codes[i] = (bit == 0 ? 0 : codes[i]) | uint64_t{bytes[i]} << bit;
+    for (size_t i = 0; i < kBlockValues; ++i) codes[i] |= uint64_t{bytes[i]} << bit;
   }
   with_count(count, [&](size_t size) {
     for (size_t i = 0; i < size; ++i) sum[i] += codes[i] >> 1 ^ (0 - (codes[i] & 1));
   });
-  return in + 8 * width;
+  return next;
 }
 
 }  // namespace

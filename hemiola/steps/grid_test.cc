@@ -80,23 +80,35 @@ TEST(GridKernels, Rounding_a_total_equals_the_scalar_version) {
   });
 }
 
+std::vector<std::byte> packed_slowly(const std::vector<uint64_t>& values) {
+  std::vector<uint64_t> codes;
+  __uint128_t total = 0;
+  for (const uint64_t value : values)
+    total += codes.emplace_back(static_cast<int64_t>(value) < 0 ? 2 * ~value + 1 : 2 * value);
+  if (total == 0) return {std::byte{0}};
+  size_t planes = 0;
+  while (total >> planes >= 128) ++planes;
+  std::vector<std::byte> bytes(1 + 8 * planes);
+  bytes[0] = static_cast<std::byte>(1 + planes);
+  for (size_t i = 0, place = 8 * bytes.size(); i < codes.size(); ++i, ++place) {
+    for (size_t bit = 0; bit < planes; ++bit)
+      bytes[1 + 8 * bit + i % 8] |= static_cast<std::byte>((codes[i] >> bit & 1) << i / 8);
+    place += codes[i] >> planes;
+    bytes.resize(place / 8 + 1);
+    bytes.back() |= static_cast<std::byte>(1 << place % 8);
+  }
+  return bytes;
+}
+
 TEST(GridKernels, Packing_equals_the_scalar_version_and_loses_nothing) {
   for_each_instruction_set([](const GridKernels& kernels, Random& random, size_t count) {
-    const std::vector<uint64_t> values = random_integers(random, count, 64);
-    std::vector<std::byte> expected(kMostPackedBytes), packed(kMostPackedBytes);
-    size_t width = 0;
-    for (size_t i = 0; i < count; ++i) {
-      const uint64_t code =
-          static_cast<int64_t>(values[i]) < 0 ? 2 * ~values[i] + 1 : 2 * values[i];
-      width = std::max<size_t>(width, std::bit_width(code));
-      for (size_t bit = 0; bit < 64; ++bit)
-        expected[1 + 8 * bit + i % 8] |= static_cast<std::byte>((code >> bit & 1) << i / 8);
-    }
-    expected[0] = static_cast<std::byte>(width);
-    expected.resize(1 + 8 * width);
+    std::vector<uint64_t> values = random_integers(random, count, 64);
+    if (random.chance(0.3)) values[random.below(count)] = random_integers(random, 1, 64)[0];
+    if (random.chance(0.02)) values.assign(count, uint64_t{1} << 63);
+    std::vector<std::byte> packed(kMostPackedBytes);
     packed.resize(
         static_cast<size_t>(kernels.pack(values.data(), count, packed.data()) - packed.data()));
-    ASSERT_EQ(packed, expected);
+    ASSERT_EQ(packed, packed_slowly(values));
 
     std::vector<uint64_t> sum(count, 7);
     const std::byte* end = packed.data() + packed.size();
@@ -188,7 +200,7 @@ TEST(RoundingGrid, A_step_takes_about_twice_the_bits_and_admission_expects_no_mo
     CompressedSteps steps(bits);
     EXPECT_LT(steps.step(), kErrorAt8Bits * (1 << (8 - bits)));
     EXPECT_FALSE(steps.was_repeated);
-    EXPECT_LT(steps.bits_sent, 2 * bits + 3);
+    EXPECT_LT(steps.bits_sent, 2 * bits + 1);
     EXPECT_LE(steps.bits_expected, steps.bits_sent);
     EXPECT_GT(steps.bits_expected, 0.8 * steps.bits_sent);
   }

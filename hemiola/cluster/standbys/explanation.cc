@@ -36,7 +36,7 @@ std::string less_traffic(const StepWork& work) {
   if (work.is_warm_start)
     return "diloco sends far less after its warm start, which sync.warm_start=0 would skip";
   if (work.kind == StepWork::Kind::exact && !work.is_compressed)
-    return "sync.compress=\"quantise(8)\" sends a fifth of the bytes, and the scheme diloco far "
+    return "sync.compress=\"quantise(8)\" sends a sixth of the bytes, and the scheme diloco far "
            "less";
   if (work.kind == StepWork::Kind::exact) return "the scheme diloco sends far less";
   return work.overlaps ? "longer rounds, as in diloco(120), send less"
