@@ -9,10 +9,12 @@ namespace hemiola::steps {
 
 inline constexpr size_t kBlockValues = 64;
 // A packed block is a Rice code of the values' zigzag codes, so an outlier costs the others little:
-// - a byte with 1 + the number of planes, or only a zero byte if all values are zero;
-// - the low bits in planes of 8 bytes, where bit k of byte j belongs to value 8 k + j;
-// - the rest of each code as that many 0 bits and a 1 bit, from the lowest bit of a byte upwards.
-// It has the fewest planes that leave the sum of the codes, shifted by them, below 128.
+// - a byte with 1 + the number of low bits, or only a zero byte if all values are zero;
+// - the low bits in groups of at most 8: of the values 0, 8, ..., 56, then 1, 9, ..., 57, and so
+// on;
+// - the rest of each code as that many 0 bits and a 1 bit.
+// Bytes are filled from their lowest bit. There are just enough low bits to leave the sum of the
+// codes, shifted by them, below 128.
 inline constexpr size_t kMostUnaryBytes = (kBlockValues + 128) / 8;
 inline constexpr size_t kMostPackedBytes = 1 + 63 * 8 + kMostUnaryBytes;
 
@@ -29,7 +31,7 @@ struct GridKernels {
 
   // Returns the end of what it has written. REQUIRES: room for kMostPackedBytes.
   std::byte* (*pack)(const uint64_t* values, size_t count, std::byte* out) = nullptr;
-  // Adds a packed block to `sum`. Returns its end, or null if it is malformed.
+  // Adds a packed block to `sum`. Returns its end, or null if it is malformed and `sum` is spoilt.
   const std::byte* (*add_packed)(uint64_t* sum, size_t count, const std::byte* in,
                                  const std::byte* end) = nullptr;
 };

@@ -3,7 +3,7 @@
 namespace hemiola::steps {
 namespace {
 
-constexpr size_t kWords = 8;  // that hold one byte of each value, or eight planes
+constexpr size_t kLanes = 8, kRows = kBlockValues / kLanes;
 
 // Lets the compiler unroll the loops of a whole block.
 template <class Loops>
@@ -74,53 +74,52 @@ void coarsen_block(uint64_t* __restrict values, size_t count, float scale,
   }
 }
 
-// Exchanges bit b of each byte of word k with bit k of that byte of word b.
-void transpose(uint64_t* words) {
-  const auto exchange = [words](size_t distance, uint64_t mask) {
-#pragma GCC unroll 8
-    for (size_t k = 0; k < kWords; ++k) {
-      if (k & distance) continue;
-      const uint64_t differing = (words[k] >> distance ^ words[k + distance]) & mask;
-      words[k] ^= differing << distance;
-      words[k + distance] ^= differing;
-    }
-  };
-  exchange(4, 0x0f0f0f0f0f0f0f0f);
-  exchange(2, 0x3333333333333333);
-  exchange(1, 0x5555555555555555);
+uint64_t word_at(const void* bytes) {
+  uint64_t word;
+  __builtin_memcpy(&word, bytes, sizeof word);
+  return word;
 }
 
 // Both return the end of the unary part of a block.
-std::byte* put_unary(const uint8_t* numbers, size_t count, std::byte* out) {
+std::byte* put_unary(const uint64_t* codes, size_t count, size_t low_bits, std::byte* out) {
+  uint64_t lengths[kBlockValues];
+  for (size_t i = 0; i < kBlockValues; ++i) lengths[i] = (codes[i] >> low_bits) + 1;
   uint8_t bits[8 * kMostUnaryBytes] = {};
   size_t used = 0;
-  for (size_t i = 0; i < count; ++i) bits[(used += numbers[i] + 1) - 1] = 1;
-  for (size_t byte = 0; byte < kMostUnaryBytes; ++byte) {
-    uint64_t eight;
-    __builtin_memcpy(&eight, bits + 8 * byte, 8);
-    out[byte] = static_cast<std::byte>(eight * 0x0102040810204080 >> 56);
-  }
+#pragma GCC unroll 8
+  for (size_t i = 0; i < count; ++i) bits[(used += lengths[i]) - 1] = 1;
+#pragma GCC unroll 24
+  for (size_t byte = 0; byte < kMostUnaryBytes; ++byte)
+    out[byte] = static_cast<std::byte>(word_at(bits + 8 * byte) * 0x0102040810204080 >> 56);
   return out + (used + 7) / 8;
 }
 
-const std::byte* take_unary(uint8_t* numbers, size_t count, const std::byte* in,
-                            const std::byte* end) {
-  uint64_t words[kMostUnaryBytes / 8] = {};
-  if (static_cast<size_t>(end - in) >= sizeof words) {
-    __builtin_memcpy(words, in, sizeof words);
-  } else {
-    __builtin_memcpy(words, in, static_cast<size_t>(end - in));
-  }
-  size_t taken = 0, used = 0;
-  for (size_t word = 0; word < kMostUnaryBytes / 8; ++word) {
-    for (uint64_t ones = words[word]; ones != 0; ones &= ones - 1) {
-      const size_t place = 64 * word + static_cast<size_t>(__builtin_ctzll(ones));
-      numbers[taken] = static_cast<uint8_t>(place - used);
-      used = place + 1;
-      if (++taken == count) return in + (used + 7) / 8;
+// For each value of a byte: 1 + the place of each of its 1 bits, in one byte each, and their
+// number.
+constexpr struct OnesOfBytes {
+  uint64_t ends[256] = {};
+  uint8_t count[256] = {};
+  constexpr OnesOfBytes() {
+    for (uint64_t byte = 0; byte < 256; ++byte) {
+      for (uint64_t bit = 0; bit < 8; ++bit)
+        if (byte >> bit & 1) ends[byte] |= (bit + 1) << 8 * count[byte]++;
     }
   }
-  return nullptr;
+} kOnes;
+
+const std::byte* take_unary(uint64_t* codes, size_t count, size_t low_bits, const std::byte* in) {
+  uint8_t ends[1 + 8 * kMostUnaryBytes] = {};
+  size_t found = 0;
+#pragma GCC unroll 24
+  for (size_t at = 0; at < kMostUnaryBytes; ++at) {
+    const auto byte = static_cast<uint8_t>(in[at]);
+    const uint64_t eight = kOnes.ends[byte] + 8 * at * 0x0101010101010101;
+    __builtin_memcpy(ends + 1 + found, &eight, sizeof eight);
+    found += kOnes.count[byte];
+  }
+  for (size_t i = 0; i < kBlockValues; ++i)
+    codes[i] = uint64_t{static_cast<uint8_t>(ends[i + 1] - ends[i] - 1)} << low_bits;
+  return found < count ? nullptr : in + (ends[count] + 7) / 8;
 }
 
 [[gnu::flatten]] std::byte* pack_block(const uint64_t* values, size_t count, std::byte* out) {
@@ -135,46 +134,57 @@ const std::byte* take_unary(uint8_t* numbers, size_t count, const std::byte* in,
   });
   if (high == 0 && low == 0) return *out = std::byte{0}, out + 1;
   high += low >> 7;
-  const size_t planes = high == 0 ? 0 : 64 - static_cast<size_t>(__builtin_clzll(high));
-  *out++ = static_cast<std::byte>(1 + planes);
-  for (size_t bit = 0; bit < planes; bit += 8) {
-    uint8_t bytes[kBlockValues];
-    for (size_t i = 0; i < kBlockValues; ++i) bytes[i] = static_cast<uint8_t>(codes[i] >> bit);
-    uint64_t words[kWords];
-    __builtin_memcpy(words, bytes, sizeof words);
-    transpose(words);
-    __builtin_memcpy(out + 8 * bit, words, sizeof words);
+  const size_t low_bits = high == 0 ? 0 : 64 - static_cast<size_t>(__builtin_clzll(high));
+  *out++ = static_cast<std::byte>(1 + low_bits);
+  for (size_t bit = 0; bit < low_bits; bit += 8) {
+    const size_t width = low_bits - bit < 8 ? low_bits - bit : 8;
+    const uint64_t mask = (uint64_t{1} << width) - 1;
+    uint64_t words[kLanes] = {};
+    for (size_t row = 0; row < kRows; ++row) {
+#pragma GCC unroll 1
+      for (size_t lane = 0; lane < kLanes; ++lane)
+        words[lane] |= (codes[kLanes * row + lane] >> bit & mask) << row * width;
+    }
+    for (size_t lane = 0; lane < kLanes; ++lane, out += width)
+      __builtin_memcpy(out, &words[lane], sizeof(uint64_t));
   }
-  uint8_t rests[kBlockValues];
-  for (size_t i = 0; i < kBlockValues; ++i) rests[i] = static_cast<uint8_t>(codes[i] >> planes);
-  return put_unary(rests, count, out + 8 * planes);
+  return put_unary(codes, count, low_bits, out);
 }
 
-[[gnu::flatten]] const std::byte* add_packed_block(uint64_t* __restrict sum, size_t count,
-                                                   const std::byte* in, const std::byte* end) {
-  if (in == end) return nullptr;
+// REQUIRES: kMostPackedBytes can be read.
+[[gnu::flatten]] const std::byte* add_padded_block(uint64_t* __restrict sum, size_t count,
+                                                   const std::byte* in) {
   if (*in == std::byte{0}) return in + 1;
-  const size_t planes = static_cast<size_t>(*in++) - 1;
-  if (planes > 63 || 8 * planes >= static_cast<size_t>(end - in)) return nullptr;
-  uint8_t rests[kBlockValues] = {};
-  const std::byte* const next = take_unary(rests, count, in + 8 * planes, end);
-  if (!next) return nullptr;
+  const size_t low_bits = static_cast<size_t>(*in++) - 1;
+  if (low_bits > 63) return nullptr;
   uint64_t codes[kBlockValues];
-  for (size_t i = 0; i < kBlockValues; ++i) codes[i] = uint64_t{rests[i]} << planes;
-  for (size_t bit = 0; bit < planes; bit += 8) {
-    uint64_t words[kWords] = {};
-    for (size_t k = 0; k < kWords; ++k) {
-      if (bit + k < planes) __builtin_memcpy(&words[k], in + 8 * (bit + k), 8);
+  const std::byte* const end = take_unary(codes, count, low_bits, in + kLanes * low_bits);
+  for (size_t bit = 0; bit < low_bits; bit += 8) {
+    const size_t width = low_bits - bit < 8 ? low_bits - bit : 8;
+    const uint64_t mask = (uint64_t{1} << width) - 1;
+    uint64_t words[kLanes];
+    for (size_t lane = 0; lane < kLanes; ++lane, in += width) words[lane] = word_at(in);
+    for (size_t row = 0; row < kRows; ++row) {
+#pragma GCC unroll 1
+      for (size_t lane = 0; lane < kLanes; ++lane)
+        codes[kLanes * row + lane] |= (words[lane] >> row * width & mask) << bit;
     }
-    transpose(words);
-    uint8_t bytes[kBlockValues];
-    __builtin_memcpy(bytes, words, sizeof bytes);
-    for (size_t i = 0; i < kBlockValues; ++i) codes[i] |= uint64_t{bytes[i]} << bit;
   }
   with_count(count, [&](size_t size) {
     for (size_t i = 0; i < size; ++i) sum[i] += codes[i] >> 1 ^ (0 - (codes[i] & 1));
   });
-  return next;
+  return end;
+}
+
+const std::byte* add_packed_block(uint64_t* sum, size_t count, const std::byte* in,
+                                  const std::byte* end) {
+  const auto size = static_cast<size_t>(end - in);
+  if (size >= kMostPackedBytes) return add_padded_block(sum, count, in);
+  if (size == 0) return nullptr;
+  std::byte padded[kMostPackedBytes] = {};
+  __builtin_memcpy(padded, in, size);
+  const std::byte* const next = add_padded_block(sum, count, padded);
+  return next ? in + (next - padded) : nullptr;  // it ends with a 1 bit, so not in the padding
 }
 
 }  // namespace

@@ -86,16 +86,23 @@ std::vector<std::byte> packed_slowly(const std::vector<uint64_t>& values) {
   for (const uint64_t value : values)
     total += codes.emplace_back(static_cast<int64_t>(value) < 0 ? 2 * ~value + 1 : 2 * value);
   if (total == 0) return {std::byte{0}};
-  size_t planes = 0;
-  while (total >> planes >= 128) ++planes;
-  std::vector<std::byte> bytes(1 + 8 * planes);
-  bytes[0] = static_cast<std::byte>(1 + planes);
-  for (size_t i = 0, place = 8 * bytes.size(); i < codes.size(); ++i, ++place) {
-    for (size_t bit = 0; bit < planes; ++bit)
-      bytes[1 + 8 * bit + i % 8] |= static_cast<std::byte>((codes[i] >> bit & 1) << i / 8);
-    place += codes[i] >> planes;
+  size_t low_bits = 0, place = 8;
+  while (total >> low_bits >= 128) ++low_bits;
+  std::vector bytes{static_cast<std::byte>(1 + low_bits)};
+  const auto put = [&](uint64_t bit) {
     bytes.resize(place / 8 + 1);
-    bytes.back() |= static_cast<std::byte>(1 << place % 8);
+    bytes.back() |= static_cast<std::byte>(bit << place++ % 8);
+  };
+  for (size_t first = 0; first < low_bits; first += 8) {
+    for (size_t k = 0; k < kBlockValues; ++k) {
+      const size_t i = k % 8 * 8 + k / 8;
+      for (size_t bit = first; bit < std::min(first + 8, low_bits); ++bit)
+        put(i < codes.size() ? codes[i] >> bit & 1 : 0);
+    }
+  }
+  for (const uint64_t code : codes) {
+    place += code >> low_bits;
+    put(1);
   }
   return bytes;
 }
@@ -112,7 +119,7 @@ TEST(GridKernels, Packing_equals_the_scalar_version_and_loses_nothing) {
 
     std::vector<uint64_t> sum(count, 7);
     const std::byte* end = packed.data() + packed.size();
-    EXPECT_EQ(kernels.add_packed(sum.data(), count, packed.data(), end - 1), nullptr);
+    EXPECT_EQ(kernels.add_packed(std::vector(sum).data(), count, packed.data(), end - 1), nullptr);
     EXPECT_EQ(kernels.add_packed(sum.data(), count, packed.data(), end), end);
     for (size_t i = 0; i < count; ++i) EXPECT_EQ(sum[i], values[i] + 7);
   });
