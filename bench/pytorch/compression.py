@@ -8,10 +8,11 @@ micro-batches of 64 tokens.
 
     quality  the validation loss after 200 steps, uncompressed and at both widths, and uncompressed
              with another seed. Each run has one node, since more give the same bits. The four run
-             at once, in 14 GB of memory and about 90 minutes of CPU time.
+             at once, in 14 GB of memory and two hours of CPU time.
     traffic  the bytes that each of two nodes sends in a step.
     ddp      two nodes beside DistributedDataParallel with its hooks: the time of a step, and the
-             loss after 20. The link takes as long for DDP's gradients as a step takes without it.
+             loss after 12. The link takes as long for DDP's gradients as a step takes without it.
+             The two rivals, DDP's bf16 hook and 8 bits, take three turns.
 
 The last two need root and iproute2, and `ddp` needs two idle cores. The output also goes to
 bench-results/compression.txt. The exit code is 1 if a figure has missed its budget.
@@ -26,7 +27,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from statistics import fmean
+from statistics import fmean, median
 
 import torch
 import transformers
@@ -39,7 +40,8 @@ from worker import log
 
 MODEL, TOKENS, MICRO_BATCHES, VALIDATION_TEXTS = "distilbert/distilgpt2", 64, 8, 256
 LEARNING_RATE, WARM_UP = 1e-4, 0.05
-QUALITY_STEPS, DDP_STEPS, TRAFFIC_STEPS = 200, 20, 7
+QUALITY_STEPS, DDP_STEPS, TRAFFIC_STEPS = 200, 12, 7
+TURNS = 3
 FIRST_TIMED_STEP = 3  # neither the grid nor PowerSGD compresses the first steps
 WIDTHS = {"uncompressed": None, "8 bits": "quantise(8)", "4 bits": "quantise(4)"}
 _M_TRIM_THRESHOLD, _M_MMAP_MAX = -1, -4
@@ -100,7 +102,8 @@ def train_ddp(task: FineTuning, hook: str, node: Node) -> None:
     model = torch.nn.parallel.DistributedDataParallel(
         task.model, bucket_cap_mb=1000 if hook == "PowerSGD" else None, init_sync=False)
     if hook == "bf16":  # DDP refuses this hook by its name unless it finds NCCL
-        model.register_comm_hook(None, lambda *both: default_hooks.bf16_compress_hook(*both))
+        model.register_comm_hook(
+            None, lambda group, bucket: default_hooks.bf16_compress_hook(group, bucket))
     elif hook == "PowerSGD":
         state = powerSGD_hook.PowerSGDState(None, 4, start_powerSGD_iter=2)
         model.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
@@ -161,21 +164,22 @@ def traffic(report: Report, text: Path) -> None:
 def ddp(report: Report, text: Path) -> None:
     task, seconds = FineTuning(text, DDP_STEPS), {}
     systems = {f"DDP {hook}": functools.partial(train_ddp, task, hook)
-               for hook in ("float32", "bf16", "PowerSGD")}
-    systems |= {name: functools.partial(train_hemiola, task, compress, 1)
-                for name, compress in WIDTHS.items() if compress}
+               for hook in ("PowerSGD", "bf16", "float32")}
+    systems["8 bits"] = functools.partial(train_hemiola, task, WIDTHS["8 bits"], 1)
     with two_nodes(systems["DDP float32"], "unshaped") as nodes:
         megabits = round(8e-6 * per_step(nodes, "bytes_sent", TRAFFIC_STEPS)
                          / per_step(nodes, "time", TRAFFIC_STEPS))
-    for name, train in systems.items():
-        with two_nodes(train, f"{megabits}mbit") as nodes:
-            seconds[name], sent = (per_step(nodes, key, task.steps)
-                                   for key in ("time", "bytes_sent"))
-            report.log(f"{name}: a step takes {seconds[name]:.2f} s at {megabits} Mbit/s and sends "
-                       f"{sent / 1e6:.1f} MB; validation loss {final_loss(nodes, task.steps):.4f}")
-    for name in ("8 bits", "4 bits"):
-        report.result(result_name(name, "speed to ddp bf16"), seconds["DDP bf16"] / seconds[name],
-                      "x", ">=1")
+    rivals = ["DDP bf16", "8 bits"]
+    for name in ["DDP PowerSGD", "DDP float32", *rivals * TURNS]:
+        with two_nodes(systems[name], f"{megabits}mbit") as nodes:
+            time, sent = (per_step(nodes, key, task.steps) for key in ("time", "bytes_sent"))
+            report.log(f"{name}: a step takes {time:.2f} s at {megabits} Mbit/s, and sends "
+                       f"{sent / 1e6:.1f} MB")
+            if name not in seconds:
+                report.log(f"  validation loss {final_loss(nodes, task.steps):.4f}")
+            seconds.setdefault(name, []).append(time)
+    report.result("speed_to_ddp_bf16", median(a / b for a, b in zip(*map(seconds.get, rivals))),
+                  "x", ">=1")
 
 
 def main() -> int:

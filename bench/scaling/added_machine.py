@@ -10,9 +10,11 @@ would cost. The pause is the longest time between two steps in which no machine 
 The processes and TCP are real, but the links are emulated and micro-batches only sleep. Most cases
 shrink the model and speed up the clock, and scale the links to match; the printed seconds are those
 of the full-size job. It needs root, PyTorch and two idle cores, and takes a minute for each case.
+With sync.compress, the gradients are a sample of those of distilgpt2, which needs transformers.
 """
 
 import contextlib
+import functools
 import json
 import os
 import secrets
@@ -26,7 +28,7 @@ from statistics import median
 from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from compare import result
+from compare import ROOT, result
 from scaling.emulated_sites import SUBNET, Network, Queue, Site
 
 
@@ -66,12 +68,16 @@ class Case(NamedTuple):
 LAB, HOME, CLOUD = Machine("lab"), Machine("home", is_behind_nat=True), Machine("cloud")
 HIDDEN = [Machine("lab", is_behind_nat=True)], [Machine("cloud", is_behind_nat=True)]
 DILOCO = ("sync.scheme=diloco", "sync.warm_start=0", "checkpoint.every=20 s")
+COMPRESS = ("sync.compress=quantise(8)",)
 CASES = {
     "control": Case(LORA, [LAB, LAB], [LAB], goal=1.15),
     "gigabit": Case(GPT2, [LAB], [LAB], haste=2),
+    "gigabit_8_bits": Case(GPT2, [LAB], [LAB], goal=1.2, haste=2, settings=COMPRESS),
     "home": Case(LORA, [LAB, LAB], [HOME]),
     "desk": Case(LORA, [Machine("home")], [CLOUD, CLOUD], haste=20),
     "sites": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, haste=5),
+    "sites_8_bits": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, goal=1.4, haste=5,
+                         settings=COMPRESS),
     "relay": Case(LORA, [Machine("home", nodes=0), *HIDDEN[0]], HIDDEN[1], haste=20),
     "fast_relay": Case(SD, [Machine("office", nodes=0), *HIDDEN[0]], HIDDEN[1], haste=1,
                        values=3_000_000),
@@ -88,6 +94,23 @@ CASES = {
 }
 
 
+@functools.cache
+def real_gradients(values: int, count: int = 64):
+    """For each of `count` texts, the same evenly spaced blocks of distilgpt2's gradient."""
+    import torch
+    import transformers
+
+    name, block, tokens = "distilbert/distilgpt2", 64, 32
+    model = transformers.AutoModelForCausalLM.from_pretrained(name).train()
+    text = transformers.AutoTokenizer.from_pretrained(name)((ROOT / "ARCHITECTURE.md").read_text())
+    samples = []
+    for texts in torch.tensor(text.input_ids[:count * tokens]).view(count, 1, tokens):
+        gradients = torch.autograd.grad(model(texts, labels=texts).loss, list(model.parameters()))
+        stride = model.num_parameters() // values
+        samples.append(torch.cat([part.view(-1, block)[::stride] for part in gradients]))
+    return torch.stack(samples).flatten(1)[:, :values].clone()
+
+
 def train(values: int, micro_batches: int) -> None:
     """The job's program. Its machine's folder is in that of the case."""
     import hemiola.torch
@@ -97,16 +120,17 @@ def train(values: int, micro_batches: int) -> None:
     torch.manual_seed(0)
     model = torch.nn.Linear(values, 1, bias=False)
     optimizer = torch.optim.AdamW(model.parameters(), fused=True)
-    direction = torch.randn(1, values)
+    is_real = Path("../gradients").exists()
+    gradients = torch.load("../gradients", mmap=True) if is_real else torch.randn(1, values)
     Path("ready").touch()
     wait_until(Path("go").exists)
     run = hemiola.torch.join(model, optimizer)
-    for step in run.loader(torch.rand(10_000 * micro_batches), micro_batches, 1):
+    for step in run.loader(torch.arange(10_000 * micro_batches), micro_batches, 1):
         began = None
         for x in step:
             began = began or time.monotonic()
             end = time.monotonic() + micro_batch_seconds
-            model.weight.grad = direction * x
+            model.weight.grad = gradients[x % len(gradients)]
             time.sleep(max(0, end - time.monotonic()))
         optimizer.step()
         optimizer.zero_grad()
@@ -185,6 +209,9 @@ class Trial:
 def measure(name: str, case: Case, settings: list[str]) -> bool:
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        if any(word.startswith("sync.compress") for word in (*case.settings, *settings)):
+            import torch
+            torch.save(real_gradients(case.values), folder / "gradients")
         trial = Trial(case, folder, network := Network(stack), settings)
         with network.running():
             trial.start(case.first)

@@ -194,7 +194,7 @@ def test_a_compression_that_exact_steps_lack_is_refused(join, options, message):
 @pytest.mark.parametrize("compress, scale, warns", [
     (None, 1e-3, False), ("quantise(8)", 1e-3, True), ("quantise(8)", 3e-2, False),
     ("quantise(4)", 3e-2, True), ("quantise(4)", 1, False), ("quantise(4)", 0, False)])
-def test_gradients_that_the_rounding_would_bury_get_a_warning(join, recwarn, compress, scale, warns):
+def test_gradients_that_rounding_would_bury_get_a_warning(join, recwarn, compress, scale, warns):
     torch.manual_seed(0)
     model, data = nn.Linear(32, 32), torch.randn(64, 32) * torch.tensor([1, scale]).repeat(16)
     for step in join(model, compress=compress).loader(data, 16, 4):
