@@ -240,6 +240,8 @@ TEST(RoundingGrid, Each_block_has_its_own_unit_and_unused_rows_cost_almost_nothi
   for (int step = 0; step < 20; ++step) steps.step(rows);
   steps.first_checked = kBlockValues;
   EXPECT_LT(steps.step(rows), kErrorAt8Bits);
+  // Of 200 blocks, ten take 7 bits a value each way, and the others three bytes.
+  EXPECT_NEAR(steps.bits_expected, (10 * 64 * 2 * 7 + 190 * 3 * 8) / 12'800.0, 1e-9);
   EXPECT_NEAR(steps.bits_expected, steps.bits_sent, 0.1 * steps.bits_sent);
 }
 

@@ -125,8 +125,9 @@ def stored_checkpoints(s3, url):
     return folders
 
 
-def test_a_job_resumes_without_local_files_on_other_numbers_of_nodes(s3, url, monkeypatch):
-    monkeypatch.setenv("HEMIOLA_SETTINGS", "sync.compress=quantise(8)")  # its state has two files
+@pytest.mark.parametrize("codec", ["none", "quantise(8)"])  # the latter's state has two files
+def test_a_job_resumes_without_local_files_on_other_numbers_of_nodes(s3, url, monkeypatch, codec):
+    monkeypatch.setenv("HEMIOLA_SETTINGS", f"sync.compress={codec}")
     expected = result_of(train("", 8))["hash"]
     assert result_of(train(url, 2))["epochs"] == 2
     assert result_of(train(url, 4, nodes=3))["epochs"] == 2

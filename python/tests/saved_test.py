@@ -123,5 +123,5 @@ def test_a_pickled_state_cannot_write_outside_its_folder(name):
 @pytest.mark.parametrize("name", ["../outside", "/outside", ".."])
 def test_a_checkpoint_at_a_url_cannot_name_a_file_outside_its_folder(name):
     write_manifest(".", {"tables": [], "run": {"file": name, "bytes": 0, "crc32": 0}})
-    with pytest.raises(checkpoint_store.DamagedCheckpoint, match="not a plain file name"):
+    with pytest.raises(checkpoint_store.DamagedCheckpoint, match="only files in its own folder"):
         checkpoint_store.files_of(Path("manifest.json").read_bytes())

@@ -81,7 +81,8 @@ def test_an_unsuitable_codec_is_rejected_with_the_reason_or_the_valid_choices(he
     message = hemiola.refused("train", hemiola.job, "sync.compress=bf16")
     assert 'sync.scheme = "shared" has only one node' in message
     message = hemiola.refused("train", hemiola.job, "sync.compress=topk(0.1)", "--nodes", "2")
-    assert "needs an averaging scheme" in message and "quantise(2)" in message
+    assert ('"topk(0.1)" needs an averaging scheme; exact steps and tables take quantise(8) or '
+            "quantise(4), and tables also bf16 or quantise(2)") in message
 
 
 def test_an_unknown_placement_or_sampling_is_rejected_with_the_valid_choices(hemiola):

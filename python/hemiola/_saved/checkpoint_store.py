@@ -16,11 +16,12 @@ import uuid
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import BinaryIO
 
 from .._base.optional import import_optional
+from .._core import Error
+from .files import MANIFEST, files_in
 
-MANIFEST = "manifest.json"
 _UPLOAD_MARKER = "uploading"
 _CHUNK_BYTES = 8 << 20
 
@@ -35,27 +36,13 @@ def checkpoint_name(number: int) -> str:
 
 def files_of(manifest: bytes) -> dict[str, tuple[int, int]]:
     """Returns the size and the CRC-32 of each file that a manifest lists, by the file's name."""
-
-    def entries(value: Any) -> Iterator[dict[str, Any]]:
-        if isinstance(value, dict) and {"file", "bytes", "crc32"} <= value.keys():
-            yield value
-        if isinstance(value, (dict, list)):
-            for child in value.values() if isinstance(value, dict) else value:
-                yield from entries(child)
-
     try:
         fields = json.loads(manifest)
         if zlib.crc32(manifest.rpartition(b',\n  "checksum": ')[0]) != fields["checksum"]:
             raise ValueError("its checksum is wrong")
-        listed = entries([fields["tables"], fields["run"]])
-        files = {entry["file"]: (entry["bytes"], entry["crc32"]) for entry in listed}
-        for name in files:
-            # The store is not trusted, and the name becomes a part of a local path.
-            if not re.fullmatch(r"[^./\0][^/\0]*", name):
-                raise ValueError(f"{name!r} is not a plain file name")
-    except (ValueError, KeyError, TypeError, RecursionError) as error:
+        return {name: (file["bytes"], file["crc32"]) for name, file in files_in(manifest).items()}
+    except (Error, ValueError, KeyError, TypeError, RecursionError) as error:
         raise DamagedCheckpoint(f"{MANIFEST} is damaged: {error}") from None
-    return files
 
 
 def checkpoints_to_keep(manifest: bytes) -> int:

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 
 import torch
 
+from ._devices.device_sum import BLOCK
 from ._devices.transfers import numbers
 
-_BLOCK = 64  # DeviceSum::kBlockValues
 _BLOCKS_SAMPLED = 64  # of each tensor
 _MICRO_BATCHES = 16  # the first ones of this process
 _SHARE_TO_WARN = 0.1  # of a tensor's values that are in regular use
@@ -20,7 +20,7 @@ _SHARE_TO_WARN = 0.1  # of a tensor's values that are in regular use
 class RoundingCheck:
     def __init__(self, declarations: Sequence[tuple[str, int, bool]], bits: int) -> None:
         self._names = {number: name for number, (name, size, averaged) in enumerate(declarations)
-                       if bits and averaged and size >= _BLOCK}
+                       if bits and averaged and size >= BLOCK}
         self._bits = bits
         self._micro_batches = 0
         # By tensor and micro-batch: the sampled magnitudes, relative to the mean of their block.
@@ -33,8 +33,8 @@ class RoundingCheck:
         for number in self._names:
             if (gradient := gradients[number]) is None:
                 continue
-            count = gradient.numel() // _BLOCK
-            blocks = gradient.detach().reshape(-1)[:count * _BLOCK].view(count, _BLOCK)
+            count = gradient.numel() // BLOCK
+            blocks = gradient.detach().reshape(-1)[:count * BLOCK].view(count, BLOCK)
             sample = blocks[::count // _BLOCKS_SAMPLED | 1].float().abs()
             self._samples.setdefault(number, []).append(
                 (sample / sample.mean(1, keepdim=True)).nan_to_num(0))
@@ -46,7 +46,7 @@ class RoundingCheck:
         relative, unit = torch.stack(samples), 2.0 ** (4 - self._bits)
         uses = (relative > 0).sum(0)
         is_in_use, is_small = uses >= _MICRO_BATCHES // 2, relative.sum(0) < uses * unit / 8
-        return (is_in_use & is_small).sum() / is_in_use.sum().clamp(min=_BLOCK)
+        return (is_in_use & is_small).sum() / is_in_use.sum().clamp(min=BLOCK)
 
     def _warn(self) -> None:
         shares = numbers([self._share_buried(samples) for samples in self._samples.values()])

@@ -18,7 +18,7 @@ from ..._runtime.exact_steps import Grids
 from .transfers import copy_all, upload
 
 _BUCKET = 1 << 22  # values; a power of two, to which PyTorch rounds up the size of pinned memory
-_BLOCK = 64  # DeviceSum::kBlockValues
+BLOCK = 64  # DeviceSum::kBlockValues
 _TEMPORARY_BYTES = 16  # for each value of one bucket
 _DOWNLOAD_STAGES = 4  # each costs a wait, and is passed on while the next one arrives
 
@@ -154,9 +154,9 @@ class DeviceSum:
                 counts.append(np.array([len(view)]))
                 continue
             block_scales, phase = grids[number]
-            first, end = values.start // _BLOCK, -(-values.stop // _BLOCK)
+            first, end = values.start // BLOCK, -(-values.stop // BLOCK)
             scales.append(np.frombuffer(block_scales, np.float32)[first:end])
-            edges = (np.arange(first, end + 1) * _BLOCK).clip(values.start, values.stop)
+            edges = (np.arange(first, end + 1) * BLOCK).clip(values.start, values.stop)
             counts.append(np.diff(edges))
             views.append(view)
             dithers.append(self._dither.narrow(0, (phase + values.start) % period, len(view)))
