@@ -130,6 +130,7 @@ nav:
       - Standbys: protocols/standbys.md
       - The wire: protocols/wire.md
       - Exact and local steps: protocols/exact-steps.md
+      - Audits: protocols/audits.md
       - Tables: protocols/tables.md
       - Placement and sampling: protocols/placement.md
       - Recovery: protocols/survival.md

@@ -125,14 +125,10 @@ class Agent {
 
   // It is no error, because the difference may be harmless, such as the number of loader threads.
   void warn_of_other_command(const Welcome& welcome) {
-    const uint64_t script = hash_of_script(options_.command);
-    const bool is_edited =
-        script != 0 && welcome.hash_of_script != 0 && script != welcome.hash_of_script;
-    if (!is_edited && hash_of_arguments(options_.command) == welcome.hash_of_arguments) return;
-    warn(fmt::format(
-        "this machine has {} than the launcher, and trains with its own; that may change "
-        "the result",
-        is_edited ? "another version of the script" : "other arguments"));
+    if (hash_of_arguments(options_.command) == welcome.hash_of_arguments) return;
+    warn(
+        "this machine has other arguments than the launcher, and trains with its own; that may "
+        "change the result");
   }
 
   void warn_of_starting_over() {

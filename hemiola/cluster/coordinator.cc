@@ -119,12 +119,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (!ready.needs_leaving_nodes) need_leavers_.erase(from);
   if (phase_ == Phase::running || !ready_.emplace(from, ready.data).second) return;
   if (ready.needs_leaving_nodes) need_leavers_.insert(from);
-  if (const auto own = ready_.find(options_.self); own != ready_.end()) {
-    for (const auto& [node, data] : ready_) {
-      const std::string mismatch = judge_data(node, data, options_.self, own->second);
-      if (!mismatch.empty()) return on_other_data(node, mismatch, now, out);
-    }
-  }
+  if (refuse_different_members(from, now, out)) return;
   work_.on_ready(ready);
   if (ready_.size() < membership_.participants()) return;
   if (membership_.begun && work_.log().history().empty()) {
@@ -184,6 +179,38 @@ void Coordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, 
 void Coordinator::on_other_data(NodeId node, const std::string& error, Instant now, Outbox& out) {
   if (membership_.begun) return remove(node, error, now, out, Result::failed);
   end(Result::failed, error, now, out);
+}
+
+bool Coordinator::refuse_different_members(NodeId last_ready, Instant now, Outbox& out) {
+  for (const auto& [node, data] : ready_) {
+    if (last_ready != node && last_ready != options_.self) continue;
+    const Member& member = membership_.participant(*membership_.position_of(node));
+    const std::string why = difference_of(member, data, out);
+    if (why.empty()) continue;
+    // If the first processes of one machine differ, the program is to blame.
+    if (!membership_.begun && member.domain.machine == options_.domain.machine) {
+      end(Result::failed, why, now, out);
+    } else {
+      out.send(node, Kind::end,
+               End{false, member.instance, why, false, ErrorCode::differs}.encode());
+      remove(node, why, now, out, Result::failed, ErrorCode::differs);
+    }
+    return true;
+  }
+  return false;
+}
+
+std::string Coordinator::difference_of(const Member& member, const DataFingerprint& data,
+                                       Outbox& out) {
+  const auto own = ready_.find(options_.self);
+  if (own == ready_.end()) return "";
+  if (const Fingerprint* other = first_difference(data.fingerprints, own->second.fingerprints)) {
+    const Member self{options_.self, options_.address};
+    std::string text = difference_text(*other, member.description(), self.description());
+    if (!options_.warns_of_mismatch) return text;
+    if (warned_of_.insert(member.instance).second) out.log(Level::warning, text);
+  }
+  return judge_data(member.node, data, options_.self, own->second);
 }
 
 void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out) {

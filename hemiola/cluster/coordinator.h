@@ -121,6 +121,10 @@ class Coordinator {
   // Messages, and the start and end of work: coordinator.cc.
   // on_member_message() returns false if the message is invalid.
   bool on_member_message(const Envelope& message, Instant now, Outbox& out);
+  // Compares those that are ready with this node. Returns whether one differs.
+  bool refuse_different_members(NodeId last_ready, Instant now, Outbox& out);
+  // Empty unless that process must be refused. It takes this node's Ready to know.
+  std::string difference_of(const Member& member, const DataFingerprint& data, Outbox& out);
   void on_other_data(NodeId node, const std::string& error, Instant now, Outbox& out);
   void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
   void send_start(Instant now, Outbox& out);
@@ -164,6 +168,7 @@ class Coordinator {
   std::optional<EarlyFailure> early_failure_;
 
   std::map<NodeId, DataFingerprint> ready_;
+  std::set<uint64_t> warned_of_;   // the instances of processes that differ
   std::set<NodeId> need_leavers_;  // nodes that still fetch state from the leaving nodes
 
   bool defers_departures_ = false;

@@ -8,6 +8,7 @@
 #include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/membership/admission.h"
+#include "hemiola/core/exit_status.h"
 
 namespace hemiola {
 namespace {
@@ -32,16 +33,14 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   if (!why && started && !options_.survives_failures) {
     why = name_of(from) + " cannot join: the job has already started without that process";
   }
-  const auto own = ready_.find(options_.self);
-  if (!why && own != ready_.end()) {
-    const std::string mismatch = judge_data(from, join.data, options_.self, own->second);
-    if (!mismatch.empty()) why = mismatch;
-  }
   if (why) {
     out.log(Level::warning, "refused: " + *why);
     return out.send(from, Kind::end,
                     End{false, join.instance, *why, false, ErrorCode::invalid_input}.encode());
   }
+  if (const std::string text = difference_of(join.as_member(), join.data, out); !text.empty())
+    return out.send(from, Kind::end,
+                    End{false, join.instance, text, false, ErrorCode::differs}.encode());
   const bool is_new = planner_.add_joining(from, join);
   const std::string arrival =
       name_of(from) + " has connected with " + number_of(join.workers, "worker");
@@ -105,7 +104,7 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
   if (!options_.survives_failures || too_few || is_needed)
     return end_after_removal(remaining, now, out);
   planner_.remove(node);
-  out.log(Level::warning, reason);
+  out.log(is_exclusion(code) ? Level::info : Level::warning, reason);  // the launcher reports it
   propose_membership(now, out);
 }
 

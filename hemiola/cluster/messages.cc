@@ -16,6 +16,9 @@ void put(Writer& out, const std::vector<T>& values) {
 void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
 void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
 void put(Writer& out, const ProgressLog& progress_log) { progress_log.encode(out); }
+void put(Writer& out, const DataFingerprint& data) {
+  write(out.put(data.digest).put(data.examples).put(data.state_machines), data.fingerprints);
+}
 void put(Writer& out, const std::optional<uint32_t>& number) {
   out.put(number.has_value()).put(number.value_or(0));
 }
@@ -32,6 +35,9 @@ void get(Reader& in, std::vector<T>& values) {
 void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
 void get(Reader& in, ProgressLog& progress_log) { progress_log = ProgressLog::decode(in); }
+void get(Reader& in, DataFingerprint& data) {
+  data = {in.get<uint64_t>(), in.get<uint64_t>(), in.get<uint64_t>(), read_fingerprints(in)};
+}
 void get(Reader& in, std::optional<uint32_t>& number) {
   const bool has_number = in.get<bool>();
   const auto value = in.get<uint32_t>();

@@ -15,6 +15,7 @@
 
 #include "hemiola/cluster/failures/hang_detector.h"
 #include "hemiola/cluster/work/progress_log.h"
+#include "hemiola/core/fingerprints.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/message.h"
@@ -30,6 +31,7 @@ struct DataFingerprint {
   // ClusterOptions::state_machines, or 0 if it is not known. Nodes compare it because they may
   // choose their scheme only after loading the data.
   uint64_t state_machines = 0;
+  Fingerprints fingerprints = {};
 };
 
 // node → leader: a request to join.

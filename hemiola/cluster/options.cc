@@ -99,6 +99,8 @@ void declare(Settings& s, ClusterOptions& o) {
       .only(if_fault_tolerant);
   s.add("cluster.admit", o.admits_all, {{"helpful", false}, {"all", true}},
         "which machines take part: those that make the job faster, or all");
+  s.add("cluster.on_mismatch", o.warns_of_mismatch, {{"exclude", false}, {"warn", true}},
+        "what to do when a node has other code, examples or results: leave it out, or warn");
   s.add("cluster.allow_row_reset", o.allow_row_reset,
         "continue after all copies of some rows are lost, although these rows go back to the "
         "last checkpoint or to their initial values")

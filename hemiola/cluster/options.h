@@ -89,6 +89,8 @@ struct ClusterOptions {
   // Machines that do not help wait as standbys (standbys/standbys.h), unless `admits_all` is set.
   // The node sets `has_steps` if it will report exact or local steps.
   bool has_steps = false, admits_all = false;
+  // A node with other fingerprints or results only causes a warning.
+  bool warns_of_mismatch = false;
   // Nodes join a running job only through the call AdmitNodes.
   bool admits_on_request = false;
   // How long a blocked job waits for the membership store, for a quorum, or for space on a disk.

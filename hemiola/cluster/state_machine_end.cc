@@ -141,8 +141,12 @@ bool ClusterStateMachine::may_end(NodeId sender) const {
 void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {
   if (end.instance != 0 && end.instance != options_.instance) return;  // for an earlier process
   if (end.instance != 0) {
+    const bool differs = end.code == ErrorCode::differs;
     return end_with(
-        {.reason = name_of(leader()) + " refused this node: " + end.reason, .code = end.code}, out);
+        {.reason = differs ? end.reason : name_of(leader()) + " refused this node: " + end.reason,
+         .node_only_failure = differs,
+         .code = end.code},
+        out);
   }
   if (sender != options_.self) out.send(sender, Kind::finished, Finished{kNoWorker}.encode());
   end_with({.ok = end.ok, .reason = end.reason, .early = end.early, .code = end.code}, out);

@@ -80,7 +80,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
   status_.set_loading(options_.self, false);
-  data_ = {prepared.digest, prepared.examples, prepared.state_machines};
+  data_ = {prepared.digest, prepared.examples, prepared.state_machines, prepared.fingerprints};
   if (!prepared.error.empty()) {
     load_failure_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code},
                      now + kWaitToReportLoadFailure};

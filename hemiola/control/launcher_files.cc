@@ -90,6 +90,16 @@ std::string LauncherFiles::choose_token(const std::string& given) const {
   return token;
 }
 
+bool LauncherFiles::is_faulty(const std::string& name) const {
+  return ("\n" + read_regular_file(faulty_file()) + "\n").find("\n" + name + "\n") != name.npos;
+}
+
+void LauncherFiles::add_faulty(const std::string& name) const try {
+  publish_file(faulty_file(), read_regular_file(faulty_file()) + name + "\n");
+} catch (const Error& error) {
+  print_notice(fmt::format("{}; {} may be able to join again", error.what(), name));
+}
+
 SavedAttempt LauncherFiles::load() const {
   return decode_as<SavedAttempt>(read_regular_file(folder_ + "/attempt")).value_or(SavedAttempt{});
 }

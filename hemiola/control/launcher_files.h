@@ -34,6 +34,11 @@ class LauncherFiles {
   std::string choose_token(const std::string& given) const;
   std::string token_file() const { return folder_ + "/token"; }
 
+  // The machines that stay out of this run, by name. The user may edit the file at any time.
+  std::string faulty_file() const { return folder_ + "/faulty"; }
+  bool is_faulty(const std::string& name) const;
+  void add_faulty(const std::string& name) const;
+
   SavedAttempt load() const;
   // Returns whether it has changed. A failure only causes a warning, because the nodes restore a
   // membership that was lost.

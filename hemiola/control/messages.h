@@ -30,7 +30,7 @@ struct Welcome {
   std::string seat;  // see LauncherFiles::seat()
   Duration patience;
   bool needs_command = false;  // the job is no built-in model
-  uint64_t hash_of_arguments = 0, hash_of_script = 0;
+  uint64_t hash_of_arguments = 0;
   std::string job_name, scheduler_job;
   bool is_new_run = false;  // it has neither a checkpoint nor an earlier launcher
   bool uses_tcp = false;    // cluster.transport
@@ -39,8 +39,8 @@ struct Welcome {
   std::vector<std::string> job_words;
   auto fields() {
     return std::tie(run_id, run_folder, working_directory, mark, seat, patience.ns, needs_command,
-                    hash_of_arguments, hash_of_script, job_name, scheduler_job, is_new_run,
-                    uses_tcp, port, job_words);
+                    hash_of_arguments, job_name, scheduler_job, is_new_run, uses_tcp, port,
+                    job_words);
   }
 };
 

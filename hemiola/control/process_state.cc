@@ -75,7 +75,7 @@ std::string ProcessState::end_summary() const {
     case Ending::left:
       return becomes_standby() ? "became a standby" : "left";
     case Ending::threw:
-      return "failed";
+      return is_excluded() ? "left out" : "failed";
     case Ending::lost:
       return report.outcome ? "removed while unresponsive" : "lost";
     case Ending::failed:

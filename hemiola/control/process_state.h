@@ -6,6 +6,7 @@
 #include <string>
 
 #include "hemiola/control/node_outcome.h"
+#include "hemiola/core/exit_status.h"
 
 namespace hemiola {
 
@@ -45,6 +46,9 @@ struct ProcessState {
   Ending ending() const;
   bool is_graceful() const;  // finished, stopped or left
   bool is_fault() const { return ending() == Ending::crashed || ending() == Ending::threw; }
+  bool is_excluded() const {
+    return ending() == Ending::threw && is_exclusion(report.outcome->code);
+  }
   bool becomes_standby() const {
     return report.outcome && report.outcome->status == kStandbyStatus;
   }

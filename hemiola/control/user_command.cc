@@ -5,7 +5,6 @@
 #include <filesystem>
 
 #include "hemiola/unstable/core/hash.h"
-#include "hemiola/unstable/io/file_store.h"
 
 namespace hemiola {
 namespace {
@@ -67,11 +66,6 @@ uint64_t hash_of_arguments(const std::vector<std::string>& command) {
     if (!is_python(*word)) text += file_name_of(*word) + '\n';
   }
   return hash_bytes(text);
-}
-
-uint64_t hash_of_script(const std::vector<std::string>& command) {
-  const auto script = std::ranges::find_if(command, is_script);
-  return script != command.end() && is_there(*script) ? hash_bytes(text_in(*script)) : 0;
 }
 
 bool runs_python(const std::vector<std::string>& command) {

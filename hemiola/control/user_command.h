@@ -23,7 +23,6 @@ std::string shell_words(const std::vector<std::string>& words);
 
 // These tell whether two machines run the same training. Folders in the arguments do not count.
 uint64_t hash_of_arguments(const std::vector<std::string>& command);
-uint64_t hash_of_script(const std::vector<std::string>& command);  // 0 if there is none to read
 
 // Whether the command runs a Python script, directly or through a tool such as `uv run`.
 bool runs_python(const std::vector<std::string>& command);

@@ -8,9 +8,9 @@ namespace hemiola {
 
 std::string_view to_string(ErrorCode code) {
   static constexpr std::string_view kNames[] = {
-      "invalid_input", "incompatible", "interrupted", "diverged",   "disk_full",
-      "unavailable",   "other_job",    "cut_off",     "state_lost", "rows_lost",
-      "removed",       "left",         "job_over",    "job_failed", "out_of_memory"};
+      "invalid_input", "incompatible", "interrupted",   "diverged",  "disk_full", "unavailable",
+      "other_job",     "cut_off",      "state_lost",    "rows_lost", "removed",   "left",
+      "job_over",      "job_failed",   "out_of_memory", "differs",   "faulty",    "disputed"};
   static_assert(std::size(kNames) == static_cast<size_t>(kLastErrorCode) + 1);
   return kNames[static_cast<size_t>(code)];
 }
@@ -35,6 +35,9 @@ int exit_code(ErrorCode code) {
     case ErrorCode::other_job:
     case ErrorCode::job_failed:
     case ErrorCode::out_of_memory:
+    case ErrorCode::differs:
+    case ErrorCode::faulty:
+    case ErrorCode::disputed:
       break;
   }
   return kFailedStatus;

@@ -21,6 +21,11 @@ inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continue
 inline constexpr int kNodeOnlyFailureStatus = 5;  // one of its workers failed; the others continue
 inline constexpr int kStandbyStatus = 6;          // it left, and must be started again as a standby
 
+// Whether a node that fails for this reason is left out, instead of being started again.
+inline bool is_exclusion(ErrorCode code) {
+  return code == ErrorCode::differs || code == ErrorCode::faulty;
+}
+
 inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
 
 // REQUIRES: !job_finished(over).

@@ -30,6 +30,12 @@ struct Member {
   uint64_t instance = 0;  // tells two processes with the same NodeId apart
   FailureDomain domain = {};
   bool is_launchers = false;  // the launcher has started it on its own machine
+
+  // An address begins with its machine's name.
+  std::string machine_name() const { return address.substr(0, address.rfind('/')); }
+  std::string description() const {
+    return "node " + std::to_string(node.value) + " on " + machine_name();
+  }
 };
 
 struct Membership {

@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 41;
+inline constexpr uint16_t kWireVersion = 42;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -102,14 +102,19 @@ enum class Kind : uint16_t {
   give_file = 0x0402,
 
   // Exact and local steps (steps/messages.h).
-  steps_acked = 0x0501,   // only acknowledges messages
-  step_status = 0x0502,   // a node's progress, sent after a membership change
-  open_step = 0x0503,     // the leader announces the current step
-  arrival = 0x0504,       // a node is ready to begin a step or a collective operation
-  proceed = 0x0505,       // the node may continue after its arrival
-  steps_failed = 0x0506,  // the job cannot continue
-  assignment = 0x0510,    // micro-batches for a node to compute
-  claim = 0x0511,         // asks whether to add a micro-batch to the node's sum
+  steps_acked = 0x0501,    // only acknowledges messages
+  step_status = 0x0502,    // a node's progress, sent after a membership change
+  open_step = 0x0503,      // the leader announces the current step
+  arrival = 0x0504,        // a node is ready to begin a step or a collective operation
+  proceed = 0x0505,        // the node may continue after its arrival
+  steps_failed = 0x0506,   // the job cannot continue
+  convictions = 0x0507,    // these nodes are left out
+  audit_request = 0x0508,  // a micro-batch to compute only for a comparison
+  audit_answer = 0x0509,
+  discard_sum = 0x050a,  // the node's work in this step must not count
+  sum_discarded = 0x050b,
+  assignment = 0x0510,  // micro-batches for a node to compute
+  claim = 0x0511,       // asks whether to add a micro-batch to the node's sum
   claim_answer = 0x0512,
   micro_batches_added = 0x0513,  // the node has added these micro-batches to its sum
   revoke_lease = 0x0514,         // the leader asks a node to give assigned micro-batches back

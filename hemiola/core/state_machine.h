@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "hemiola/core/fingerprint.h"
 #include "hemiola/core/log_level.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/core/message.h"
@@ -89,6 +90,7 @@ struct Prepared {
   // ClusterOptions::state_machines, because the scheme may have been chosen only after loading.
   // Nodes check that they agree on it.
   uint32_t state_machines = 0;
+  std::vector<Fingerprint> fingerprints = {};
 };
 // This node, or the whole job, is asked to shut down gracefully, for example by SIGTERM.
 struct LeaveAsked {

@@ -242,6 +242,10 @@ std::string to_json(const Summary& s) {
   if (s.totals.history.changes > 0 || s.totals.history.rows.lost() > 0) {
     json.emplace_back("survived", survived_json(s));
   }
+  Json::Array faulty;
+  for (const auto& [machine, node, step] : s.convictions)
+    faulty.push_back(Json::Object{{"machine", machine}, {"node", node}, {"last_good_step", step}});
+  if (!faulty.empty()) json.emplace_back("faulty", std::move(faulty));
   json.emplace_back("rounds", Json::Object(s.totals.rounds.begin(), s.totals.rounds.end()));
   json.emplace_back("delays", delays_json(s.totals.delays));
   if (s.totals.ended_early) json.emplace_back("ended_early", true);

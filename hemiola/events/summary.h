@@ -13,6 +13,7 @@
 
 #include "hemiola/average/replicas/delay.h"
 #include "hemiola/cluster/membership/history.h"
+#include "hemiola/core/conviction.h"
 #include "hemiola/core/metric.h"
 #include "hemiola/core/stats.h"
 #include "hemiola/events.h"
@@ -123,6 +124,7 @@ struct Summary {
   // If set, the times, traffic and table accesses in `totals` count from that checkpoint.
   // `totals.samples`, `seconds` and `epochs` include the part of the run before it.
   std::optional<ResumedFrom> resumed;
+  std::vector<Conviction> convictions;
 
   // The epoch whose model the run delivers: `kept_epoch`, or else the last. Null if there is none.
   // Its metrics may be empty.

@@ -68,8 +68,8 @@ std::string survived_line(const Summary& s) {
   add(h.lost, "lost");
   add(h.left, "left");
   add(h.joined, "joined");
-  text += " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
-          " at most";
+  text +=
+      " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) + " at most";
   if (h.blocks_reassigned > 0) text += "; " + counted(h.blocks_reassigned, "block") + " reassigned";
   if (s.replicas_lost() > 0) {
     text += "; updates that the lost nodes had not averaged are lost (" +
@@ -187,6 +187,11 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("rotate"));
   text += survived_line(s);
+  for (const auto& [machine, node, step] : s.convictions) {
+    text +=
+        fmt::format("faulty:  node {} on {} was left out; the last step known to be good is {}\n",
+                    node, machine, step);
+  }
   text += rounds_line(s.totals.rounds);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";
 }

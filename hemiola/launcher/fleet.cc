@@ -104,7 +104,6 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .patience = config_.cluster.patience,
           .needs_command = !options_.command.empty(),
           .hash_of_arguments = hash_of_arguments(options_.command),
-          .hash_of_script = hash_of_script(options_.command),
           .job_name = config_.name,
           .scheduler_job = options_.task ? options_.task->job : "",
           .is_new_run = !flags.resume && !has_predecessor_,
@@ -290,6 +289,9 @@ void Fleet::wait(std::vector<pollfd> fds) {
 }
 
 void Fleet::send_dismissals() {
+  for (const std::string& name : roster_.take_faulty()) {
+    if (files_) files_->add_faulty(name);
+  }
   for (const auto& [machine, dismissal] : roster_.take_dismissals()) {
     Connection* connection = connection_of(machine);
     if (!connection) continue;
@@ -473,7 +475,14 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
       notice(status.name + " has connected");
   }
   from.machine = status.machine;
+  const bool is_faulty = files_ && !roster_.has(status.machine) && files_->is_faulty(status.name);
   roster_.on_status(status, from.id, std::move(addresses), host, now);
+  if (is_faulty) {
+    roster_.refuse(
+        status.machine,
+        "it has computed wrongly in this run; when it is repaired, delete its name from " +
+            files_->faulty_file());
+  }
   has_news_ = true;
 } catch (const Error& error) {
   from.channel.fail(error.what());

@@ -134,7 +134,7 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
 
   const bool was_useful = has_lasted(since.advanced, kStableTime, since.reported.value_or(now));
   node.failures = was_useful ? 1 : node.failures + 1;
-  node.notice = p.end_message();
+  if (node.is_wanted || !p.is_excluded()) node.notice = p.end_message();  // else the roster says it
   if (node.is_wanted) node.restart_at = now + delay_after(node.failures);
 
   const bool is_needed = !has_begun_ && p.node < options_.nodes;

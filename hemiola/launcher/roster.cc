@@ -503,6 +503,7 @@ void Roster::forget(uint32_t node) {
 }
 
 void Roster::count_fault(const Process& p) {
+  if (p.state.is_excluded()) return set_aside(p, p.state.end_message());
   const Slot slot = places_.at(p.state.node);
   std::string way = p.state.end_summary() + p.state.report.outcome.value_or(NodeOutcome{}).reason;
   std::erase_if(way, [](char c) { return c >= '0' && c <= '9'; });  // nodes, steps and sizes
@@ -515,14 +516,18 @@ void Roster::count_fault(const Process& p) {
            faults_[places_.at(node)].way != way;
   });
   if (faults.count < kFaultsToSetAside || !works_elsewhere) return;
+  set_aside(p, fmt::format("{}; it is set aside after {} such failures", p.state.end_message(),
+                           faults.count));
+}
 
-  const std::string problem = fmt::format("{}; it is set aside after {} such failures",
-                                          p.state.end_message(), faults.count);
+void Roster::set_aside(const Process& p, const std::string& problem) {
+  const Slot slot = places_.at(p.state.node);
   retired_.insert(slot);
   removed_nodes_.push_back(p.state.node);
   places_.erase(p.state.node);
-  if (nodes_on(slot.machine) == 0) return refuse(slot.machine, problem);
-  notices_.push_back(problem);
+  if (nodes_on(slot.machine) > 0) return notices_.push_back(problem);
+  if (p.state.reported(ErrorCode::faulty)) faulty_.push_back(status_of(slot.machine).name);
+  refuse(slot.machine, problem);
 }
 
 // A failure ends the attempt before the other machines have had their time.

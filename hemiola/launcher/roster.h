@@ -10,7 +10,8 @@
 //  - A minority of the members may remove the others only if the launcher does not hear those
 //    either, or if they have not acted within the silence limit.
 //  - A slot whose processes soon fail three times in the same way is set aside, unless the same
-//    happens wherever the job is running. A machine without other slots is then refused.
+//    happens wherever the job is running. One whose process differs or is convicted is set aside
+//    at once. A machine without other slots is then refused.
 #pragma once
 
 #include <map>
@@ -52,6 +53,8 @@ class Roster {
   std::vector<Orders::Process> process_orders_for(MachineId machine) const;  // a part of those
   Role role_of(MachineId machine) const;
   std::vector<std::string> take_notices() { return std::exchange(notices_, {}); }
+  // The names of the machines that were refused because they compute wrongly.
+  std::vector<std::string> take_faulty() { return std::exchange(faulty_, {}); }
   // Of the machines that have left, or were refused. They are no longer in the roster.
   std::map<MachineId, Dismissal> take_dismissals() { return std::exchange(dismissals_, {}); }
 
@@ -146,6 +149,7 @@ class Roster {
   bool holds_up_stop(const Process& process) const;
   void admit_if_tested(Machine& machine);
   void count_fault(const Process& process);
+  void set_aside(const Process& process, const std::string& problem);
   void release_nodes(MachineId machine);
 
   const Duration silence_limit_;
@@ -154,7 +158,7 @@ class Roster {
   bool has_waited_ = false;                // that has been so for the silence limit
   Instant recovers_since_, recovered_at_;  // from the latest series of outages
   std::map<MachineId, Machine> machines_;
-  std::vector<std::string> notices_;
+  std::vector<std::string> notices_, faulty_;
   std::map<MachineId, Dismissal> dismissals_;
 
   uint64_t attempt_ = 0;

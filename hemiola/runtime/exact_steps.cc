@@ -30,6 +30,8 @@ bool ExactSteps::contribute(const Contribution& contribution) {
   return worker_->micro_batches.contribute(contribution);
 }
 
+bool ExactSteps::is_audit() const { return worker_->micro_batches.is_audit(); }
+
 std::span<float> ExactSteps::result(size_t tensor) const {
   if (worker_->program.micro_batches() > 0) worker_->operations.require_outside_loops("result()");
   return worker_->program.result(tensor);

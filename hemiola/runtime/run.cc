@@ -141,6 +141,10 @@ void Run::hook(Hook::When when, uint32_t rounds,
 }
 void Run::describe(Description description) { worker_.declared.describe(std::move(description)); }
 
+void Run::require_same(const std::vector<Fingerprint>& fingerprints) {
+  worker_.same_job.require(fingerprints);
+}
+
 void Run::state(const std::string& name, std::function<std::string()> save,
                 std::function<void(std::string_view)> load) {
   if (worker_.position.here().epoch || worker_.steps.loops_begun() > 0) {

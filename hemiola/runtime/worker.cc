@@ -24,7 +24,7 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id,
       meter(worker_meter),
       slot(
           meter, [this] { declared.close(); },
-          [this] { on_declared_(nullptr), boundaries.start(); }),
+          [this] { on_declared_(nullptr), boundaries.start(), same_job.start(); }),
       on_declared_(std::move(on_declared)) {}
 
 void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
@@ -86,6 +86,7 @@ Result Worker::finish() {
     epochs.leave();
     boundaries.before_collective("finish()");
     if (position.target()) throw position.deviation("ends");
+    meeting.compare_models_next();
     slot.until_done([&](WorkerGeneration& generation) {
       const History::Counts history = generation.log().history().counts();
       outcome = {position.seconds(), history.lost, history.joined, generation.node.folder};

@@ -13,6 +13,7 @@
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/steps/micro_batch_loop.h"
 #include "hemiola/runtime/steps/step_loop.h"
+#include "hemiola/runtime/worker/same_job.h"
 
 namespace hemiola::runtime {
 
@@ -72,6 +73,8 @@ class Worker {
   Operations operations{id, slot, position, model, program, meeting, local, checkpoints};
   Boundaries boundaries{slot,    meter,      position,    records, model,
                         program, operations, checkpoints, results};
+
+  SameJob same_job{setup, declared, slot, position, operations, boundaries};
 
   EpochLoop epochs{declared, slot, position, records, program, operations, results, boundaries};
   BlockPass pass{config,     declared,    variables,  position, model,

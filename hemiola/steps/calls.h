@@ -11,13 +11,23 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/conviction.h"
 #include "hemiola/core/state_machine.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/state_transfer.h"
 
 namespace hemiola::steps {
 
-enum class Op : uint8_t { fetch_state, arrive, give_state, next, claim, report, take_share };
+enum class Op : uint8_t {
+  fetch_state,
+  arrive,
+  give_state,
+  next,
+  claim,
+  report,
+  answer,
+  take_share
+};
 
 struct StepCall : Call {
   explicit StepCall(Op o) : Call(StateMachineId::steps), op(o) {}
@@ -44,8 +54,9 @@ struct Arrive : StepCall {
   Arrive() : StepCall(Op::arrive) {}
   Arrival arrival;
 
-  Answer answer = Answer::proceed;   // out
-  std::optional<Snapshot> snapshot;  // out
+  Answer answer = Answer::proceed;      // out
+  std::optional<Snapshot> snapshot;     // out
+  std::vector<Conviction> convictions;  // out: those since the last arrival
 };
 
 // Completes when the nodes that need the program's state have received it.
@@ -61,6 +72,13 @@ struct NextMicroBatch : StepCall {
   uint64_t step = 0;
   // Out: the single micro-batch to compute, or nothing if the step is committed.
   std::optional<Assignment> assignment;
+  bool is_audit = false;  // out: AnswerAudit follows instead of a claim
+};
+
+// It has no effect if the request came in an earlier generation.
+struct AnswerAudit : StepCall {
+  AnswerAudit() : StepCall(Op::answer) {}
+  AuditAnswer answer;  // the state machine adds what it knows of earlier audits
 };
 
 // If the claim is accepted, the program calls NodeSteps::add() and then ReportMicroBatch. It must

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "hemiola/core/random.h"
+
 namespace hemiola::steps {
 namespace {
 
@@ -19,7 +21,7 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
     sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
     are_measured = are_measured && estimates.speed_of(node).settled() > 0;
   }
-  sample_.is_untypical = !is_warm_;
+  sample_.is_untypical = !is_warm_ || audit_;
   sample_.has_ended = has_ended;
   cluster_.on_step(sample_, now);
   if (!has_ended) return;
@@ -33,12 +35,12 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
 }
 
 Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
-                         std::vector<NodeId> names, ClusterLink cluster)
+                         std::vector<Member> members, ClusterLink cluster)
     : options_(options),
       accumulator_(accumulator),
-      nodes_(static_cast<uint32_t>(names.size())),
+      nodes_(static_cast<uint32_t>(members.size())),
       cluster_(std::move(cluster)),
-      meeting_(std::move(names)),
+      jury_(std::move(members), options.only_warns),
       scheduler_(nodes_, options.tuning.time_between_assignments),
       sample_{.nodes = std::vector<NodeSpeed>(nodes_)} {
   cluster_.defer_departures(true);
@@ -49,6 +51,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   switch (message.kind) {
     case Kind::step_status:
       statuses_.emplace_back(message.from, decode<StepStatus>(message.body));
+      last_audit_ = now;
       if (statuses_.size() == nodes_) resume(out);
       return;
     case Kind::arrival:
@@ -69,9 +72,15 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       break;
     case Kind::micro_batches_added:
       for (MicroBatchReport& report : decode<MicroBatchesAdded>(message.body).reports) {
-        add_report(std::move(report));
+        add_report(message.from, std::move(report));
         ++sample_.nodes[message.from.value].micro_batches;
       }
+      break;
+    case Kind::audit_answer:
+      on_audit_answer(message.from, decode<AuditAnswer>(message.body), now, out);
+      break;
+    case Kind::sum_discarded:
+      on_sum_discarded(message.from, now);
       break;
     case Kind::has_result: {
       const uint32_t needed = options_.tuning.sabotage == Sabotage::commits_early ? 1 : nodes_;
@@ -98,14 +107,15 @@ void Coordinator::resume(Outbox& out) {
   if (!furthest->second.has_model) {
     return fail({"all nodes that had the model have failed before a new node had received it; "
                  "continue from the last checkpoint with --resume",
-                 true},
+                 ErrorCode::state_lost},
                 out);
   }
   open_ = furthest->second.open;
   for (auto& entry : statuses_) {
     if (!entry.second.has_model) meeting_.set_lacks_model(entry.first);
+    needs_audit_ = needs_audit_ || entry.second.needs_audit;
     if (progress_of(entry) != progress_of(*furthest)) continue;
-    for (MicroBatchReport& report : entry.second.added) add_report(std::move(report));
+    for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
   }
   resume_planning(out);
   statuses_.clear();
@@ -179,24 +189,67 @@ void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
   out.send(node, Kind::claim_answer, encode(claim));
 }
 
-void Coordinator::add_report(MicroBatchReport report) {
+void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
   require_well_formed(report.largest.size() == options_.tensors.size());
-  reports_[report.index] = std::move(report);
+  const uint32_t index = report.index;
+  reports_[index] = {std::move(report), sender};
+}
+
+bool Coordinator::is_audit_due(Instant now) const {
+  if (nodes_ == 1 || !are_audits_useful_ || !meeting_.have_all_compared()) return false;
+  double slowest = 0;
+  for (NodeId node{0}; node.value < nodes_; ++node.value)
+    slowest = std::max(slowest, scheduler_.speed_of(node).seconds());
+  return needs_audit_ || (now - last_audit_).seconds() * options_.tuning.audit_budget >= slowest;
+}
+
+void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out) {
+  SpeedEstimate speed = scheduler_.speed_of(node);
+  speed.add(answer.spent.seconds(), now);
+  scheduler_.set_speed(node, speed);
+  if (!audit_ || !audit_->is_open())
+    return second_opinions_.on_answer(node, std::move(answer), out);
+  // It need not wait for the others, because its sum would be dropped with it.
+  if (audit_->is_in_first_round()) scheduler_.set_idle(node);
+  audit_->on_answer(node, std::move(answer.opinion), out);
+  are_audits_useful_ = audit_->was_useful();
+}
+
+void Coordinator::on_sum_discarded(NodeId node, Instant now) {
+  require_well_formed(second_opinions_.is_suspect(node));
+  second_opinions_.on_sum_discarded();
+  std::erase_if(reports_, [node](const auto& entry) { return entry.second.sender == node; });
+  sample_.nodes[node.value].micro_batches = 0;
+  assign_again(now);
+}
+
+void Coordinator::assign_again(Instant now) {
+  open_scheduler(now);
+  for (NodeId node{0}; node.value < nodes_; ++node.value) {
+    if (!second_opinions_.is_suspect(node)) scheduler_.set_idle(node);
+  }
 }
 
 void Coordinator::advance(Instant now, Outbox& out) {
   if (has_failed_ || outcome_ || !meeting_.position()) return;
   const Arrival position = *meeting_.position();
-  for (const NodeId node : meeting_.take_released(out)) {
-    out.send(node, Kind::proceed, {});
-    if (position.is_step()) scheduler_.set_idle(node);
-  }
+  const std::vector<NodeId> released = meeting_.take_released(out);
+  for (const NodeId node : released) out.send(node, Kind::proceed, {});
   if (!position.is_step()) {
     if (meeting_.all_have_proceeded()) meeting_.end();
     return;
   }
+  if (!released.empty() && is_audit_due(now)) {
+    audit_.emplace(jury_, open_.step, mix(open_.step, 0) % position.micro_batches, out);
+    last_audit_ = now;
+    needs_audit_ = false;
+  } else {
+    for (const NodeId node : released) scheduler_.set_idle(node);
+  }
   // The sum overwrites the last step's result, so all programs must have finished with that.
-  if (meeting_.all_have_proceeded() && reports_.size() == position.micro_batches) {
+  if (meeting_.all_have_proceeded() && reports_.size() == position.micro_batches &&
+      !(audit_ && audit_->is_open()) &&
+      second_opinions_.confirm(open_, reports_, scheduler_, out)) {
     begin_sum_or_repeat(now, out);
     if (outcome_) return;
   }
@@ -263,8 +316,7 @@ void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
   ++open_.repeats;
   reports_.clear();
   send_to_all(Kind::open_step, encode(open_), out);
-  open_scheduler(now);
-  for (NodeId node{0}; node.value < nodes_; ++node.value) scheduler_.set_idle(node);
+  assign_again(now);
 }
 
 void Coordinator::commit(Instant now, Outbox& out) {
@@ -277,6 +329,8 @@ void Coordinator::commit(Instant now, Outbox& out) {
   reports_.clear();
   outcome_.reset();
   nodes_with_result_ = 0;
+  audit_.reset();
+  second_opinions_.end_step();
   meeting_.end();
   send_to_all(Kind::open_step, encode(open_), out);
 }

@@ -15,10 +15,12 @@
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/steps/accumulator.h"
+#include "hemiola/steps/audit.h"
 #include "hemiola/steps/local_planner.h"
 #include "hemiola/steps/meeting.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/scheduler.h"
+#include "hemiola/steps/second_opinions.h"
 
 namespace hemiola::steps {
 
@@ -33,9 +35,8 @@ struct ClusterLink {
 
 class Coordinator {
  public:
-  // The first two arguments must outlive this. `names` holds, by rank, the node numbers for errors
-  // and logs.
-  Coordinator(const Options& options, const Accumulator& accumulator, std::vector<NodeId> names,
+  // The first two arguments must outlive this.
+  Coordinator(const Options& options, const Accumulator& accumulator, std::vector<Member> members,
               ClusterLink cluster);
 
   void on_message(const Envelope& message, Instant now, Outbox& out);
@@ -48,11 +49,15 @@ class Coordinator {
   void on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out);
   void on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out);
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
-  void add_report(MicroBatchReport report);
+  void add_report(NodeId sender, MicroBatchReport report);
+  void on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out);
+  void on_sum_discarded(NodeId node, Instant now);
+  bool is_audit_due(Instant now) const;
   // Lets waiting nodes continue and assigns micro-batches. Calls begin_sum_or_repeat() once all
   // nodes are in the step and all its micro-batches are reported.
   void advance(Instant now, Outbox& out);
   void open_scheduler(Instant now);
+  void assign_again(Instant now);  // the micro-batches that are not in `reports_`
   StepOutcome outcome_of_reports() const;
   // The step is repeated with new ranges if a gradient did not fit its range or the grid.
   void begin_sum_or_repeat(Instant now, Outbox& out);
@@ -66,7 +71,9 @@ class Coordinator {
   const Accumulator& accumulator_;  // of this node, for its grid
   const uint32_t nodes_;
   const ClusterLink cluster_;
-  Meeting meeting_;
+  Jury jury_;
+  Meeting meeting_{jury_};
+  SecondOpinions second_opinions_{jury_};
   MicroBatchScheduler scheduler_;
   std::optional<LocalPlanner> planner_;                  // set once all statuses have arrived
   std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
@@ -75,12 +82,16 @@ class Coordinator {
   uint32_t steps_ended_ = 0;
   bool is_warm_ = false;  // see StepSample::is_untypical
   Instant last_step_ended_;
+  bool needs_audit_ = false;  // because of a node's status
+  bool are_audits_useful_ = true;
+  Instant last_audit_;  // or when the generation began
 
   // The state of the open step.
   StepSample sample_;
   OpenStep open_;
-  std::map<uint32_t, MicroBatchReport> reports_;  // by micro-batch
-  std::optional<StepOutcome> outcome_;            // set during the all-reduce
+  std::optional<Audit> audit_;
+  std::map<uint32_t, SentReport> reports_;  // by micro-batch
+  std::optional<StepOutcome> outcome_;      // set during the all-reduce
   uint32_t nodes_with_result_ = 0;
 };
 

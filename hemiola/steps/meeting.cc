@@ -28,23 +28,22 @@ bool arrivals_match(const Arrival& a, const Arrival& b) {
 
 }  // namespace
 
-Meeting::Meeting(std::vector<NodeId> names) : names_(std::move(names)), hashes_(names_.size()) {}
-
 std::optional<Meeting::Mismatch> Meeting::on_arrival(NodeId node, const Arrival& arrival) {
   if (position_ && !arrivals_match(arrival, *position_)) {
     return Mismatch{std::max(node, most_senior_),
-                    fmt::format("node {} has reached {}, but node {} has reached {}; all nodes "
+                    fmt::format("{} has reached {}, but {} has reached {}; all nodes "
                                 "must run the same program with the same data and batch sizes, "
                                 "and must not count steps themselves, as enumerate() does, "
                                 "because a node that joins skips some",
-                                names_[node.value].value, position_text(arrival),
-                                names_[most_senior_.value].value, position_text(*position_))};
+                                jury_.name_of(node), position_text(arrival),
+                                jury_.name_of(most_senior_), position_text(*position_))};
   }
   if (!position_ || node < most_senior_) {
     position_ = arrival;
     most_senior_ = node;
   }
-  hashes_[node.value] = arrival.model_hash;
+  if (arrival.model) models_[node] = *arrival.model;
+  wants_repair_ = wants_repair_ || arrival.wants_repair;
   wants_pause_ = wants_pause_ || arrival.wants_pause;
   waiting_.push_back(node);
   return {};
@@ -61,54 +60,63 @@ void Meeting::request_transfer(NodeId donor, Outbox& out) {
            encode(SendState{++transfers_, {need_state_.begin(), need_state_.end()}}));
 }
 
-// The model that most nodes have wins, and a tie goes to the node with the lowest rank. Before the
-// first step that node always wins, because it may be the only one that has loaded pretrained
-// weights.
-std::optional<NodeId> Meeting::elect_model() const {
-  std::vector<NodeId> candidates;
-  std::map<uint64_t, size_t> votes;
-  for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
-    const auto& hash = hashes_[node.value];
-    if (!hash) continue;
-    candidates.push_back(node);
-    ++votes[*hash];
-  }
-  if (candidates.empty()) return std::nullopt;
-  if (position_->steps_done == 0) return candidates.front();
-  return std::ranges::max(candidates, {}, [&](NodeId node) { return votes[*hashes_[node.value]]; });
+// A tie goes to the node with the lowest rank. Before the first step that node always wins, because
+// it may be the only one that has loaded pretrained weights.
+NodeId Meeting::elect_model() const {
+  if (position_->steps_done == 0) return models_.begin()->first;
+  std::set<NodeId> all;
+  std::map<uint64_t, std::set<NodeId>> holders;
+  for (const auto& [node, model] : models_) all.insert(node), holders[model.hash].insert(node);
+  return std::ranges::max(
+      all, {}, [&](NodeId node) { return jury_.votes_of(holders[models_.at(node).hash], all); });
 }
 
 void Meeting::compare_models(Outbox& out) {
-  const std::optional<NodeId> donor = elect_model();
-  if (!donor) return;
-  for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
-    if (hashes_[node.value] && hashes_[node.value] != hashes_[donor->value])
-      need_state_.insert(node);
+  const auto is_like_first = [&](const auto& entry) {
+    return entry.second.hash == models_.begin()->second.hash;
+  };
+  if (std::ranges::all_of(models_, is_like_first)) return;
+  const uint64_t steps = position_->steps_done;
+  const auto verdict = jury_.vote(models_, [&](NodeId a, NodeId b) {
+    const Opinion &of_a = models_.at(a), &of_b = models_.at(b);
+    // Before the first step, models differ simply because their initial values were random.
+    return steps > 0 && of_a.hash != of_b.hash &&
+           (are_proven_alike(of_a, of_b) || are_far_apart(of_a, of_b));
+  });
+  has_verdict_ =
+      verdict && jury_.announce(*verdict, models_, fmt::format("model after {} steps", steps), out);
+  if (has_verdict_) return;
+
+  const NodeId donor = verdict ? verdict->winner : elect_model();
+  std::set<NodeId> others;
+  for (const auto& [node, model] : models_) {
+    if (model.hash != models_.at(donor).hash) others.insert(node);
   }
-  if (need_state_.empty()) return;
-  // Before the first step, models differ simply because their initial values were random.
-  if (position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
+  if (steps > 0 && !verdict && !std::exchange(has_warned_of_drift_, true)) {
     out.log(Level::warning,
-            fmt::format("after {} steps the model of node {} differs from that of node {} and is "
+            fmt::format("after {} steps the model of {} has drifted from that of {} and will be "
                         "replaced by it, so this run is not bitwise reproducible; either the "
                         "script has unregistered state, such as its own counter of steps or "
                         "micro-batches (use the step's number, or state()), or the machines' "
                         "processors or libraries round differently",
-                        position_->steps_done, names_[need_state_.begin()->value].value,
-                        names_[donor->value].value));
+                        steps, jury_.name_of(*others.begin()), jury_.name_of(donor)));
   }
-  request_transfer(*donor, out);
+  if (!wants_repair_) return;
+  need_state_ = std::move(others);
+  request_transfer(donor, out);
 }
 
 std::vector<NodeId> Meeting::take_released(Outbox& out) {
   if (waiting_.empty()) return {};
   if (!need_state_.empty() && !donor_) request_transfer(waiting_.front(), out);
-  const bool all_have_arrived = released_ + waiting_.size() == names_.size();
+  const bool all_have_arrived = released_ + waiting_.size() == jury_.nodes();
   if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) compare_models(out);
+  if (has_verdict_) return {};
 
   std::vector<NodeId> released;
   std::erase_if(waiting_, [&](NodeId node) {
-    const bool may_proceed_alone = position_->is_step() && !hashes_[node.value] && node != donor_;
+    const bool may_proceed_alone =
+        position_->is_step() && !models_.contains(node) && node != donor_;
     if (!may_proceed_alone && !(all_have_arrived && !donor_)) return false;
     released.push_back(node);
     return true;
@@ -120,7 +128,8 @@ std::vector<NodeId> Meeting::take_released(Outbox& out) {
 void Meeting::end() {
   position_.reset();
   released_ = 0;
-  has_compared_ = wants_pause_ = false;
+  models_.clear();
+  has_compared_ = wants_pause_ = wants_repair_ = false;
 }
 
 }  // namespace hemiola::steps

@@ -7,8 +7,10 @@
 //   before all have arrived, so nothing that it has computed in this step counts.
 // - A process without a model receives the state of the first program to arrive, and loads it when
 //   it reaches the same position. The job cannot get past that position without it.
-// - If the programs announce hashes of their models, all nodes get the most common model, or that
-//   of the first node before the first step.
+// - If the programs announce hashes of their models, the jury decides between those that are far
+//   apart, or that differ although their nodes are proven to round alike. Any other difference is
+//   repaired: all nodes get the model that most machines have, or before the first step that of the
+//   first node.
 //
 // At a step, a program that has sent no hash and need not send its state proceeds at once, so it
 // does not wait for a slow node's optimizer update. Otherwise a program waits for all others.
@@ -21,14 +23,15 @@
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
+#include "hemiola/steps/jury.h"
 #include "hemiola/steps/messages.h"
 
 namespace hemiola::steps {
 
 class Meeting {
  public:
-  // The methods identify nodes by rank. `names` holds their numbers for warnings and errors.
-  explicit Meeting(std::vector<NodeId> names);
+  // The methods identify nodes by rank. `jury` must outlive this.
+  explicit Meeting(Jury& jury) : jury_(jury) {}
 
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
   bool all_have_model() const { return need_state_.empty(); }
@@ -45,30 +48,33 @@ class Meeting {
 
   // The announcement of the most senior program at the current position, if any has arrived.
   const std::optional<Arrival>& position() const { return position_; }
-  bool all_have_proceeded() const { return released_ == names_.size(); }
+  bool all_have_proceeded() const { return released_ == jury_.nodes(); }
+  // At a step, this means that their models are equal once they have proceeded.
+  bool have_all_compared() const { return models_.size() == jury_.nodes(); }
   bool anyone_wants_pause() const { return wants_pause_; }
   // Forgets the arrivals, because the programs go on to the next position.
   void end();
 
  private:
-  std::optional<NodeId> elect_model() const;
+  NodeId elect_model() const;
   void compare_models(Outbox& out);
   void request_transfer(NodeId donor, Outbox& out);
 
-  const std::vector<NodeId> names_;
+  Jury& jury_;
   std::set<NodeId> need_state_;  // nodes that have no model, or one that differs
   std::optional<NodeId> donor_;  // the node that is sending its state to `need_state_`
   uint32_t transfers_ = 0;
   bool has_warned_of_drift_ = false;
+  bool has_verdict_ = false;  // then nobody proceeds in this generation
 
   // At the current position.
   std::optional<Arrival> position_;
   NodeId most_senior_;
-  std::vector<std::optional<uint64_t>> hashes_;  // of the nodes' models, by rank
-  std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
+  Opinions models_;
+  std::vector<NodeId> waiting_;  // they have arrived, and may not proceed yet
   size_t released_ = 0;
   bool has_compared_ = false;
-  bool wants_pause_ = false;
+  bool wants_pause_ = false, wants_repair_ = false;
 };
 
 }  // namespace hemiola::steps

@@ -1,7 +1,5 @@
 #include "hemiola/steps/messages.h"
 
-#include "hemiola/error.h"
-
 namespace hemiola::steps {
 
 void require_well_formed(bool is_valid) {
@@ -38,21 +36,23 @@ void StepStatus::write(Writer& out) const {
   out.put(has_model);
   open.write(out);
   MicroBatchesAdded{added}.write(out);
-  out.put(planning).put(micro_batch_seconds);
+  out.put(planning).put(micro_batch_seconds).put(needs_audit);
 }
 StepStatus StepStatus::read(Reader& in) {
-  return {in.get<bool>(), OpenStep::read(in), MicroBatchesAdded::read(in).reports,
-          in.get<LocalPlanning>(), in.get<double>()};
+  return {in.get<bool>(),          OpenStep::read(in), MicroBatchesAdded::read(in).reports,
+          in.get<LocalPlanning>(), in.get<double>(),   in.get<bool>()};
 }
 
 void Arrival::write(Writer& out) const {
   out.put(operations_done).put(steps_done).put(micro_batches);
-  out.put(model_hash.has_value()).put(model_hash.value_or(0)).put(wants_pause).put_text(loop);
+  out.put(model.has_value());
+  if (model) model->write(out);
+  out.put(wants_repair).put(wants_pause).put_text(loop);
 }
 Arrival Arrival::read(Reader& in) {
   Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
-  const auto has_hash = in.get<bool>();
-  if (const auto hash = in.get<uint64_t>(); has_hash) arrival.model_hash = hash;
+  if (in.get<bool>()) arrival.model = Opinion::read(in);
+  arrival.wants_repair = in.get<bool>();
   arrival.wants_pause = in.get<bool>();
   arrival.loop = in.get_text();
   return arrival;
@@ -61,8 +61,12 @@ Arrival Arrival::read(Reader& in) {
 void SendState::write(Writer& out) const { out.put(transfer).put_all<NodeId>(to); }
 SendState SendState::read(Reader& in) { return {in.get<uint32_t>(), in.get_all<NodeId>()}; }
 
-void StepsFailed::write(Writer& out) const { out.put_text(why).put(model_is_lost); }
-StepsFailed StepsFailed::read(Reader& in) { return {in.get_text(), in.get<bool>()}; }
+void StepsFailed::write(Writer& out) const { out.put_text(why).put(code); }
+StepsFailed StepsFailed::read(Reader& in) {
+  const StepsFailed failed{in.get_text(), in.get<ErrorCode>()};
+  if (failed.code > kLastErrorCode) in.fail();
+  return failed;
+}
 
 void Assignment::write(Writer& out) const {
   out.put(index).put_all<UpcomingMicroBatch>(upcoming).put_all<uint32_t>(leased);
@@ -70,6 +74,9 @@ void Assignment::write(Writer& out) const {
 Assignment Assignment::read(Reader& in) {
   return {in.get<uint32_t>(), in.get_all<UpcomingMicroBatch>(), in.get_all<uint32_t>()};
 }
+
+void AuditRequest::write(Writer& out) const { out.put(index).put(is_to_all); }
+AuditRequest AuditRequest::read(Reader& in) { return {in.get<uint32_t>(), in.get<bool>()}; }
 
 void LeaseReturned::write(Writer& out) const { out.put(count); }
 LeaseReturned LeaseReturned::read(Reader& in) { return {in.get<uint32_t>()}; }

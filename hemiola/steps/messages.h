@@ -1,4 +1,4 @@
-// The messages of exact and local steps, except those in chunked_sum.h, machines.h and
+// The messages of exact and local steps, except those in chunked_sum.h, machines.h, opinion.h and
 // state_transfer.h. They travel over reliable streams. A NodeId here is a rank. decode() throws
 // Error for a malformed body.
 #pragma once
@@ -10,8 +10,10 @@
 
 #include "hemiola/core/types.h"
 #include "hemiola/core/wire.h"
+#include "hemiola/error.h"
 #include "hemiola/exact_steps.h"
 #include "hemiola/steps/fixed_point.h"
+#include "hemiola/steps/opinion.h"
 
 namespace hemiola::steps {
 
@@ -65,6 +67,7 @@ struct StepStatus {
   std::vector<MicroBatchReport> added;  // the micro-batches in its sum of the open step
   LocalPlanning planning;
   double micro_batch_seconds = 0;  // as far as they are known
+  bool needs_audit = false;        // it has had none, or its last one was interrupted
 
   void write(Writer& out) const;
   static StepStatus read(Reader& in);
@@ -77,8 +80,9 @@ struct Arrival {
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
-  std::optional<uint64_t> model_hash = {};  // if the nodes check here that their models agree
-  bool wants_pause = false;                 // asks the leader to set StepOutcome::pause
+  std::optional<Opinion> model = {};  // if the nodes check here that their models agree
+  bool wants_repair = false;          // of a difference in rounding
+  bool wants_pause = false;           // asks the leader to set StepOutcome::pause
   // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.
   std::string loop = {};
 
@@ -99,7 +103,7 @@ struct SendState {
 // Kind::steps_failed, leader -> node: the node cannot continue.
 struct StepsFailed {
   std::string why;
-  bool model_is_lost = false;
+  ErrorCode code = ErrorCode::invalid_input;
 
   void write(Writer& out) const;
   static StepsFailed read(Reader& in);
@@ -115,6 +119,16 @@ struct Assignment {
 
   void write(Writer& out) const;
   static Assignment read(Reader& in);
+};
+
+// Kind::audit_request, leader -> node: compute this micro-batch of the open step before any other,
+// and send an AuditAnswer instead of adding it.
+struct AuditRequest {
+  uint32_t index = 0;
+  bool is_to_all = false;
+
+  void write(Writer& out) const;
+  static AuditRequest read(Reader& in);
 };
 
 // Kind::lease_returned, node -> leader, answers Kind::revoke_lease, which has no body. The node
@@ -192,7 +206,8 @@ struct LocalStepPlan {
 };
 
 // Kind::proceed (leader -> node, answering an Arrival), Kind::has_result and Kind::state_received
-// (both node -> leader) have no body.
+// (both node -> leader) have no body, nor have Kind::discard_sum and its answer
+// Kind::sum_discarded. Kind::convictions (leader -> all) is in core/conviction.h.
 
 void require_well_formed(bool is_valid);
 

@@ -22,7 +22,7 @@ const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
     throw Error("a worker's contributions to one step must all have the same `device`");
   }
   device = what.device;
-  const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
+  const double weight = what.weight_in_mean();
   return added.emplace_back(
       index, what.examples, weight, what.values,
       device ? add_on_device(what, weight, index, micro_batches)

@@ -12,6 +12,7 @@
 #include <optional>
 #include <vector>
 
+#include "hemiola/core/conviction.h"
 #include "hemiola/steps/accumulator.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/options.h"
@@ -42,6 +43,16 @@ struct NodeSteps {
   std::optional<Snapshot> snapshot;
 
   SpeedEstimate speed;  // for the leader of the next generation
+
+  // Of the last audit of all nodes whose step was committed. Before that the hash is 0, and the
+  // step is that in which this process began.
+  uint64_t audited_hash = 0;
+  std::optional<uint64_t> audited_step;
+  bool needs_audit = true;
+  bool is_newcomer = false;  // see Opinion
+  // These are kept until the program takes them, because a verdict ends the generation.
+  std::vector<Conviction> convictions;
+  std::optional<StepsFailed> exclusion;
 
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator

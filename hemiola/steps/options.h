@@ -52,6 +52,7 @@ struct Tuning {
   // Leases are sized so that the leader makes an assignment at about this interval, however many
   // nodes there are.
   Duration time_between_assignments = microseconds(300);
+  double audit_budget = 0.01;  // the share of its time that the slowest node may spend on audits
   Sabotage sabotage = Sabotage::none;
 };
 
@@ -63,6 +64,7 @@ struct Options {
   SumPrecision precision = SumPrecision::fixed64;
   uint32_t bits = 0;  // of sync.compress, which needs SumPrecision::fixed64; 0 without it
   Tuning tuning = {};
+  bool only_warns = false;  // of a node whose results differ
   // Of the averaging scheme, for local steps.
   StepWork local_work = {.kind = StepWork::Kind::local};
   Rounds rounds = Rounds::need_nobody;

@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "hemiola/core/exit_status.h"
+
 namespace hemiola::steps {
 
 StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
-                                   const std::vector<NodeId>& members, ClusterLink cluster)
+                                   const std::vector<Member>& members, ClusterLink cluster)
     : steps_(steps),
       self_(self),
       is_alone_(members.size() == 1),
@@ -13,7 +15,8 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
       sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.host,
            steps.accumulator),
-      transfer_(self, steps.options.tuning) {
+      transfer_(self, steps.options.tuning),
+      failure_(steps.exclusion) {
   steps.is_receiving_state = false;
   if (self == kLeader)
     coordinator_.emplace(steps.options, steps.accumulator, members, std::move(cluster));
@@ -46,8 +49,7 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
   keep_received_state(out);
   if (sum_.take_finished()) report_result(out);
   if (call_ && failure_) {
-    out.complete(*std::exchange(call_, nullptr), failure_->why,
-                 failure_->model_is_lost ? ErrorCode::state_lost : ErrorCode::invalid_input);
+    out.complete(*std::exchange(call_, nullptr), failure_->why, failure_->code);
   } else if (call_ && knows_open_step_ && serve(*call_, now, out)) {
     out.complete(*std::exchange(call_, nullptr));
   }
@@ -56,8 +58,8 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
 }
 
 void StepStateMachine::send_status(Outbox& out) {
-  StepStatus status{steps_.has_model, steps_.open, steps_.added, steps_.planning,
-                    steps_.speed.settled()};
+  StepStatus status{steps_.has_model,       steps_.open,       steps_.added, steps_.planning,
+                    steps_.speed.settled(), steps_.needs_audit};
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
 }
@@ -71,7 +73,19 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       return;
     case Kind::steps_failed:
       failure_ = decode<StepsFailed>(message.body);
+      if (is_exclusion(failure_->code)) steps_.exclusion = failure_;
       return;
+    case Kind::convictions:
+      for (Conviction& one : decode<Convictions>(message.body).all)
+        steps_.convictions.push_back(std::move(one));
+      return;
+    case Kind::audit_request:
+      audit_ = decode<AuditRequest>(message.body);
+      steps_.needs_audit = steps_.needs_audit || audit_->is_to_all;
+      return;
+    case Kind::discard_sum:
+      clear_sum();
+      return out.send(kLeader, Kind::sum_discarded, {});
     case Kind::assignment:
       return on_assignment(decode<Assignment>(message.body), now);
     case Kind::revoke_lease:
@@ -118,16 +132,25 @@ void StepStateMachine::on_open_step(OpenStep open) {
   if (open.step > steps_.open.step && steps_.uncommitted) {
     steps_.committed = *steps_.uncommitted;
     steps_.accumulator.commit(steps_.committed);
+    steps_.is_newcomer = false;
   }
-  if (open.step != steps_.open.step || open.repeats != steps_.open.repeats) {
-    steps_.accumulator.clear();
-    steps_.added.clear();
-    steps_.uncommitted.reset();
+  if (open.step > steps_.open.step && audited_hash_ != 0) {
+    steps_.audited_hash = std::exchange(audited_hash_, 0);
+    steps_.audited_step = steps_.open.step;
+    steps_.needs_audit = false;
   }
+  if (!steps_.audited_step) steps_.audited_step = open.step;
+  if (open.step != steps_.open.step || open.repeats != steps_.open.repeats) clear_sum();
   if (open.step > steps_.open.step) steps_.previous = std::move(steps_.open);
   steps_.open = std::move(open);
   assignment_.reset();
   knows_open_step_ = true;
+}
+
+void StepStateMachine::clear_sum() {
+  steps_.accumulator.clear();
+  steps_.added.clear();
+  steps_.uncommitted.reset();
 }
 
 void StepStateMachine::on_begin_sum(StepOutcome outcome, Instant now, Outbox& out) {
@@ -194,6 +217,7 @@ void StepStateMachine::keep_received_state(Outbox& out) {
   if (steps_.options.tuning.sabotage != Sabotage::forgets_grid)
     grid.load(state.span().subspan(of_program));
   state = state.slice(0, of_program);
+  steps_.is_newcomer = steps_.is_newcomer || !steps_.has_model;
   steps_.has_model = true;
   out.send(kLeader, Kind::state_received, {});
 }
@@ -208,13 +232,11 @@ bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
       return serve_arrival(static_cast<Arrive&>(call), out);
     case Op::give_state:
       return serve_state(static_cast<GiveState&>(call), out);
-    case Op::next: {
-      auto& next = static_cast<NextMicroBatch&>(call);
-      if (next.step < steps_.open.step) return true;
-      next.assignment = std::exchange(assignment_, std::nullopt);
-      begun_ += next.assignment.has_value();
-      return next.assignment.has_value();
-    }
+    case Op::next:
+      return serve_next(static_cast<NextMicroBatch&>(call), now);
+    case Op::answer:
+      answer_audit(std::move(static_cast<AnswerAudit&>(call).answer), now, out);
+      return true;
     case Op::claim:
       return serve_claim(static_cast<ClaimMicroBatch&>(call), now, out);
     case Op::take_share:
@@ -227,6 +249,29 @@ bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
   return true;
 }
 
+bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
+  if (call.step < steps_.open.step) return true;
+  if (audit_) {
+    auditing_since_ = now;
+    call.assignment = {audit_->index};
+    return call.is_audit = true;
+  }
+  call.assignment = std::exchange(assignment_, std::nullopt);
+  begun_ += call.assignment.has_value();
+  return call.assignment.has_value();
+}
+
+void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out) {
+  if (!auditing_since_) return;
+  answer.spent = now - *std::exchange(auditing_since_, std::nullopt);
+  answer.opinion.previous_hash = steps_.audited_hash;
+  answer.opinion.last_good_step = *steps_.audited_step;
+  answer.opinion.is_newcomer = steps_.is_newcomer;
+  if (std::exchange(audit_, std::nullopt)->is_to_all) audited_hash_ = answer.opinion.hash;
+  steps_.speed.add(answer.spent.seconds(), now);
+  out.send(kLeader, Kind::audit_answer, encode(answer));
+}
+
 bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
   using Answer = Arrive::Answer;
   if (steps_.snapshot) {
@@ -234,12 +279,14 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
     call.answer = Answer::load_state;
   } else if (std::exchange(may_proceed_, false)) {
     has_arrived_ = false;
+    call.convictions = std::exchange(steps_.convictions, {});
     call.answer = Answer::proceed;
   } else if (state_request_) {
     call.answer = Answer::give_state;
   } else if (call.arrival.is_step() && call.arrival.steps_done < steps_.open.step) {
     call.answer = Answer::committed;
   } else {
+    if (call.arrival.model) call.arrival.model->is_newcomer = steps_.is_newcomer;
     if (!std::exchange(has_arrived_, true)) out.send(kLeader, Kind::arrival, encode(call.arrival));
     return false;
   }

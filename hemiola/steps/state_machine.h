@@ -6,8 +6,10 @@
 //   2. A slow node's micro-batch may also go to a second node, but a gradient cannot be removed
 //      from a sum. So a node *claims* a micro-batch from the leader before adding it to its
 //      accumulator, unless it has a lease (lease.h).
-//   3. When all are added, the leader checks the fixed-point ranges (fixed_point.h), and the nodes
-//      all-reduce their sums (chunked_sum.h), after fetching those on devices (sum_download.h).
+//   3. When all are added, the leader waits for any audit (audit.h), has a NaN or an overflow
+//      confirmed (second_opinions.h), and checks the fixed-point ranges (fixed_point.h). The nodes
+//      then all-reduce their sums (chunked_sum.h), after fetching those on devices
+//      (sum_download.h).
 //   4. When all nodes have the result, the leader *opens* the next step, which commits this one.
 //      Only then do the programs see the result.
 //
@@ -38,7 +40,7 @@ namespace hemiola::steps {
 class StepStateMachine : public StateMachine {
  public:
   // `steps` must outlive this. `self` is an index into `members`. The node has one worker.
-  StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<NodeId>& members,
+  StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<Member>& members,
                    ClusterLink cluster);
 
   void on(Event& event, Instant now, Outbox& out) override;
@@ -47,6 +49,7 @@ class StepStateMachine : public StateMachine {
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
+  void clear_sum();
   void on_begin_sum(StepOutcome outcome, Instant now, Outbox& out);
   void begin_all_reduce(Instant now, Outbox& out);
   void report_result(Outbox& out);
@@ -60,6 +63,8 @@ class StepStateMachine : public StateMachine {
   bool serve(StepCall& call, Instant now, Outbox& out);
   bool serve_arrival(Arrive& call, Outbox& out);
   bool serve_state(GiveState& call, Outbox& out);
+  bool serve_next(NextMicroBatch& call, Instant now);
+  void answer_audit(AuditAnswer answer, Instant now, Outbox& out);
   bool serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out);
   bool serve_share(TakeShare& call, Instant now, Outbox& out);
 
@@ -81,12 +86,15 @@ class StepStateMachine : public StateMachine {
   bool has_requested_share_ = false;  // the share of a local step was requested and has not come
   // The micro-batches that were added under a lease. They are reported to the leader together.
   MicroBatchesAdded unreported_;
+  std::optional<Instant> auditing_since_;  // the program is computing `audit_`
+  uint64_t audited_hash_ = 0;              // for NodeSteps, when the open step is committed
 
   // What the leader has sent, which is kept until the program takes it.
   bool knows_open_step_ = false;  // no call is served until this is set
   bool may_proceed_ = false;
   std::optional<SendState> state_request_;
   std::optional<Assignment> assignment_;  // the micro-batch to compute next
+  std::optional<AuditRequest> audit_;
   Lease lease_;
   Instant assigned_at_;
   uint32_t begun_ = 0;  // micro-batches since then

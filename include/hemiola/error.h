@@ -25,8 +25,11 @@ enum class ErrorCode : uint8_t {
   job_over,       // this process joined too late: the job had finished
   job_failed,     // an error on another node or worker has ended the job
   out_of_memory,  // the model does not fit into the nodes' memory; the job needs more nodes
+  differs,        // this node has other code, data or results than the job; the others continue
+  faulty,         // the other nodes have found that this one computes wrongly, and continue
+  disputed,       // the results of nodes differ, and no majority says which are right
 };
-inline constexpr ErrorCode kLastErrorCode = ErrorCode::out_of_memory;
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::disputed;
 
 // The enumerator's name, such as "disk_full", as the events file and the Python API use it.
 std::string_view to_string(ErrorCode code);

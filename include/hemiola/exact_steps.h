@@ -18,6 +18,7 @@
 //
 // A contribution must depend only on the model and on the numbers of its epoch, step and
 // micro-batch, because any worker may compute it again. Exactly one of these computations counts.
+// The others serve to overtake slow workers, and to find faulty ones (docs/protocols/audits.md).
 //
 // With the setting sync.compress = "quantise(8)" or "quantise(4)", the contributions to averaged
 // tensors are rounded so that they take about that many bits on the network. The result then
@@ -97,6 +98,14 @@ struct ExactModel {
   std::function<std::string()> find_non_finite = {};
   uint32_t check_every = 32;  // at most so many steps pass between two calls of these two functions
 
+  // Optional, for telling a faulty worker from one that only rounds differently. The first returns
+  // the Euclidean norm of each trained tensor. The second describes what decides the last bits
+  // besides the processor, such as a library's version, the device and the number of threads.
+  std::function<std::vector<double>()> norms = {};
+  std::function<std::string()> rounding = {};
+  // Whether a gradient that is not finite would be ordinary now, as under a loss scaler.
+  std::function<bool()> expects_overflow = {};
+
   SumPrecision precision = SumPrecision::fixed64;
   // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of frozen
   // parameters, which are never sent. A process whose lines differ is not admitted to the job.
@@ -118,8 +127,10 @@ struct Contribution {
   // as the training loss.
   std::vector<double> values = {};
   // If set, this adds the values (device_sum.h), and each used entry of `tensors` is only their
-  // largest magnitude, or NaN if any is NaN.
+  // largest magnitude, or NaN if any is NaN. It must not be set while ExactSteps::is_audit().
   std::shared_ptr<DeviceSum> device = nullptr;
+
+  double weight_in_mean() const { return weight < 0 ? static_cast<double>(examples) : weight; }
 };
 
 // The totals over all micro-batches of a step. `values` are weighted means. The totals of a local
@@ -159,6 +170,8 @@ class ExactSteps {
   // Returns whether this contribution counts. It does not if another worker was faster with the
   // same micro-batch. The memory may be used again as soon as the call returns.
   bool contribute(const Contribution& contribution);
+  // Whether the current micro-batch is computed only to compare the workers, and so will not count.
+  bool is_audit() const;
 
   // The result of the last step for a tensor, valid until micro_batches() is called again. The
   // program may change it in place. It is empty if no micro-batch has used the tensor, and all NaN

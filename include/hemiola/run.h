@@ -45,6 +45,7 @@
 #include "hemiola/config.h"
 #include "hemiola/core/block_plan.h"
 #include "hemiola/core/distribution.h"
+#include "hemiola/core/fingerprint.h"
 #include "hemiola/description.h"
 #include "hemiola/error.h"
 #include "hemiola/events.h"
@@ -109,6 +110,9 @@ class Run {
   void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
   // Describes the model and the data for checkpoints and reports (description.h).
   void describe(Description description);
+  // A process whose fingerprints differ from the leader's is left out of the job, and a resumed run
+  // warns if those of examples have changed. It may be a declaration, or else is collective.
+  void require_same(const std::vector<Fingerprint>& fingerprints);
 
   // Registers a variable that outlives an epoch or a step. It must have the same
   // value in all workers, is part of every checkpoint, and must live until finish().

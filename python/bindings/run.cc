@@ -90,6 +90,21 @@ bool leads_at_end(Run& run) {
   }
 }
 
+using PythonFingerprint =
+    std::tuple<std::string, std::string, uint64_t, std::vector<double>, double>;
+
+void require_same(Self self, const std::vector<PythonFingerprint>& given) {
+  using enum Fingerprint::Kind;
+  std::vector<Fingerprint> fingerprints;
+  for (const auto& [kind, name, hash, values, tolerance] : given) {
+    fingerprints.push_back({kind == "code"      ? code
+                            : kind == "weights" ? weights
+                                                : example,
+                            name, hash, values, tolerance});
+  }
+  self.call_for_effect([&](Run& run) { run.require_same(fingerprints); });
+}
+
 void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("id", [](Self self) { return self.call(std::mem_fn(&Run::id)); })
       .def("workers", [](Self self) { return self.call(std::mem_fn(&Run::workers)); })
@@ -102,6 +117,7 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
       .def("replica", &PythonWorker::replica)
+      .def("require_same", require_same)
       .def("history", history_of);
   worker.def(
       "describe", [](Self self, const std::map<std::string, double>& facts, uint64_t examples) {
@@ -156,10 +172,10 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
 
 void declare_exact_steps(Self self,
                          const std::vector<std::tuple<std::string, size_t, bool>>& tensors,
-                         nb::object save, nb::object load, nb::object hash, uint32_t check_every,
-                         const std::string& precision, const std::string& identity,
-                         const std::string& state_file, nb::handle averaged,
-                         nb::object find_non_finite) {
+                         nb::object save, nb::object load, const nb::dict& checks,
+                         uint32_t check_every, const std::string& precision,
+                         const std::string& identity, const std::string& state_file,
+                         nb::handle averaged) {
   if (precision != "fixed64" && precision != "float32") {
     throw Error("precision must be \"fixed64\" or \"float32\", not \"" + precision + "\"");
   }
@@ -173,8 +189,7 @@ void declare_exact_steps(Self self,
     model.averaged =
         self.averaged_values(averaged[0], nb::cast<size_t>(averaged[1]), averaged[2], averaged[3]);
   }
-  self.declare_exact_steps(std::move(model), std::move(save), std::move(load), std::move(hash),
-                           std::move(find_non_finite));
+  self.declare_exact_steps(std::move(model), std::move(save), std::move(load), checks);
 }
 
 // nanobind's own conversion of a shared_ptr would take the GIL when the engine drops its copy.
@@ -223,8 +238,8 @@ bool contribute(Self self, const nb::list& tensors, uint64_t examples, double we
 
 void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker
-      .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
-           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(), nb::arg())
+      .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg(),
+           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
       .def("contribute", contribute, nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none());
   worker.def("steps", [](Self self, uint64_t count, const std::string& data) {
     return self.open_loop([&](Run&) { return self.exact().steps(count, data); }, kSameValue);
@@ -258,6 +273,7 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   };
   worker.def("steps_done", getter(&ExactSteps::steps_done))
       .def("loop_number", getter(&ExactSteps::loop_number))
+      .def("is_audit", getter(&ExactSteps::is_audit))
       .def("is_local", getter(&ExactSteps::is_local))
       .def("compressed_bits", getter(&ExactSteps::compressed_bits));
 }

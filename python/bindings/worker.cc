@@ -138,7 +138,7 @@ AveragedValues PythonWorker::averaged_values(nb::handle array, size_t statistics
 }
 
 void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::object load,
-                                       nb::object hash, nb::object find_non_finite) {
+                                       const nb::dict& checks) {
   model.save = [this, function = keep(std::move(save))] {
     return call_back([&] {
       std::vector<std::span<const std::byte>> parts;
@@ -167,15 +167,17 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
       release();
     });
   };
-  if (!hash.is_none()) {
-    model.hash = [this, function = keep(std::move(hash))] {
-      return call_back(
-          [&]() -> uint64_t { return PyLong_AsUnsignedLongLongMask(nb::int_(function()).ptr()); });
+  const auto take = [&]<class Result>(std::function<Result()>& check, const char* name) {
+    if (!checks.contains(name)) return;
+    check = [this, function = keep(checks[name])] {
+      return call_back([&] { return nb::cast<Result>(function()); });
     };
-  }
-  model.find_non_finite = [this, function = keep(std::move(find_non_finite))] {
-    return call_back([&] { return nb::cast<std::string>(function()); });
   };
+  take(model.hash, "hash");
+  take(model.find_non_finite, "find_non_finite");
+  take(model.norms, "norms");
+  take(model.rounding, "rounding");
+  take(model.expects_overflow, "expects_overflow");
   call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });
 }
 

@@ -143,9 +143,10 @@ class PythonWorker {
   // model that is kept elsewhere, such as on a GPU.
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
-  // As Run::exact_steps(). `save` returns a sequence of buffers, and `hash` may be None.
-  void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash,
-                           nb::object find_non_finite);
+  // As Run::exact_steps(). `save` returns a sequence of buffers. `checks` has the model's other
+  // functions by name, and may lack any.
+  void declare_exact_steps(ExactModel model, nb::object save, nb::object load,
+                           const nb::dict& checks);
   // `add` gets the lists of weights and of scales, and `is_first`. Close the link before this
   // worker.
   std::shared_ptr<DeviceLink> device_link(nb::object add);

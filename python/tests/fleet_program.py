@@ -63,7 +63,10 @@ def exact_steps():
                 if step == 0:
                     hold_if_asked()
                 work()
-                exact.contribute([weights % (index + 2) + 1], 1)  # it never forgets a wrong step
+                gradient = weights % (index + 2) + 1  # it never forgets a wrong step
+                if factor := Path("fault").exists() and Path("fault").read_text():
+                    gradient *= float(factor)
+                exact.contribute([gradient], 1)
             weights += exact.result(0)
     model["weights"] = weights
     run.save("model.safetensors")

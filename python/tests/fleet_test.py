@@ -728,3 +728,32 @@ def test_hosts_outlast_their_connections_a_reboot_and_the_launcher(network):
     assert fleet.finish()["nodes_lost"] == 1
     assert sorted(notes("starts")) == ["a", "a", "b", "c"]
     wait_until(lambda: not any(host.processes("hemiola") for host in hosts))
+
+
+def test_a_machine_that_computes_wrongly_is_named_and_stays_out(network, fleet):
+    good, bad = network.public("good"), network.public("bad")
+    fleet.listen()
+    of_bad, of_good = fleet.add(bad), fleet.add(good)  # so the faulty machine leads
+    (bad.disk / "fault").write_text("nan")
+    assert exit_codes(of_bad) == [1]
+
+    (bad.disk / "fault").unlink()
+    starts = notes("starts")
+    fleet.kill_launcher()
+    fleet.listen("--resume")
+    assert exit_codes(fleet.join(bad)) == [1] and notes("starts") == starts
+    [names] = fleet.run.glob("*/faulty")
+    names.unlink()
+    fleet.finish(of_good, fleet.add(bad))
+    [verdict] = json.loads((fleet.run / "summary.json").read_text())["faulty"]
+    assert verdict["machine"] == "bad"
+
+
+def test_a_newcomer_that_disagrees_with_the_only_member_is_refused_until_it_agrees(network, fleet):
+    first, second = network.public("first"), network.public("second")
+    fleet.listen()
+    agent = fleet.add(first)
+    (second.disk / "fault").write_text("1.5")
+    assert exit_codes(fleet.join(second)) == [1]
+    (second.disk / "fault").unlink()
+    fleet.finish(agent, fleet.add(second))

@@ -14,7 +14,7 @@ import torch
 import torch_data_program as program
 from framework_faults import notes
 from hemiola.torch._data import stream
-from hemiola.torch._data.fingerprint import Fingerprint, fingerprints_match
+from hemiola.torch._data.fingerprint import RunningFingerprint, fingerprints_match
 from jobs import Job, write_script
 from torch.utils.data import BatchSampler, DistributedSampler, RandomSampler, WeightedRandomSampler
 from torch_data_program import EXAMPLES, Resumable, Shuffled
@@ -201,7 +201,7 @@ def test_data_that_would_go_wrong_silently_is_refused():
 
 def test_a_fingerprint_depends_on_values_and_their_order_but_not_on_rounding():
     def match(*sequences):
-        fingerprints = Fingerprint(), Fingerprint()
+        fingerprints = RunningFingerprint(), RunningFingerprint()
         for fingerprint, examples in zip(fingerprints, sequences):
             fingerprint.add(examples)
         return fingerprints_match(*(fingerprint.numbers() for fingerprint in fingerprints))

@@ -256,10 +256,13 @@ TEST_F(ExactCheckpoints, A_checkpoint_of_a_model_with_other_frozen_parameters_is
 TEST(ExactSteps, A_node_that_rounds_differently_gets_the_model_of_the_majority) {
   // The difference arises just before the nodes compare their models, so no micro-batch is computed
   // with it.
-  const Training drifting{.after_step = [](hemiola::Run& run, uint64_t steps, float& weight) {
-    if (run.id() == 0 && steps == 8) weight = std::nextafter(weight, 100.0F);
-  }};
-  Job job = run_job(quiet_job(3), drifting);
+  Job job = run_job(quiet_job(3), [](hemiola::Run& run, Observations& seen) {
+    const auto drift = [&](hemiola::Run&, uint64_t steps, float& weight) {
+      if (run.id() == 0 && steps == 8) weight = std::nextafter(weight, 100.0F);
+    };
+    run_training_program(run, {.after_step = drift, .rounding = run.id() == 0 ? "other" : ""},
+                         seen);
+  });
   EXPECT_NE(first_difference(job.seen.front(), train_alone({})), "");
   job.seen.front().hashes.erase("step 7");
   expect_same_as_one_worker(job, {});

@@ -76,6 +76,12 @@ class Trainer {
  private:
   std::span<const std::byte> bytes() const { return std::as_bytes(std::span(&model_, 1)); }
 
+  double norm() const {
+    double norm = 0;
+    for (const double weight : model_.weights) norm = std::hypot(norm, weight);
+    return norm;
+  }
+
   ExactModel declaration() {
     std::vector<SummedTensor> tensors = {
         {"dense", kWeights}, {"counts", training_.micro_batches, false}, {"rare", kRareWeights}};
@@ -89,7 +95,11 @@ class Trainer {
                 [this](std::span<const std::byte> saved) {
                   std::memcpy(static_cast<void*>(&model_), saved.data(), sizeof(model_));
                 },
+            .find_non_finite = [this] { return std::isfinite(norm()) ? "" : "weights"; },
             .check_every = 4,
+            .norms = [this] { return std::vector{norm()}; },
+            .rounding = [this] { return training_.rounding; },
+            .expects_overflow = [this] { return training_.has_loss_scaler; },
             .precision = training_.precision,
             .identity = training_.identity,
             .averaged = {model_.weights}};
@@ -118,6 +128,7 @@ class Trainer {
           error * (step == kStepWithSpike && training_.scheme.empty() ? 1e6 : 1));
       loss += error * error;
     }
+    if (training_.after_gradient) training_.after_gradient(step, gradient);
     std::vector<float> counts(training_.micro_batches);
     counts[index] = 1;
     const std::span<const float> all(gradient);
@@ -126,17 +137,18 @@ class Trainer {
         .examples = kExamplesPerMicroBatch,
         .weight = static_cast<double>(1 + random.below(9)),
         .values = {loss},
-        .device = device_};
+        .device = exact_.is_audit() ? nullptr : device_};
     const std::vector<float> wide = wide_gradient(step, index);
     if (!training_.compress.empty()) contribution.tensors.emplace_back(wide);
-    if (device_) device_->take(contribution);
+    if (contribution.device) device_->take(contribution);
+    const bool is_audit = exact_.is_audit();
     const bool counted = exact_.contribute(contribution);
     if (exact_.is_local()) {
       seen_.trained_locally.emplace_back(step, index);
       own_gradient_.assign(gradient.begin(), gradient.end());
     }
     ++seen_.computed;
-    seen_.rejected += !counted;
+    seen_.rejected += !counted && !is_audit;
   }
 
   std::vector<float> result(Tensor tensor) const {
@@ -177,7 +189,7 @@ class Trainer {
     if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
-    update(result(kDense));
+    if (!training_.has_loss_scaler || std::isfinite(result(kDense)[0])) update(result(kDense));
     const auto rare = result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
     if (!training_.compress.empty()) check_wide(step);

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -34,7 +35,11 @@ struct Training {
   std::string identity = {};
   // Called after each step, with the number of steps so far and the model's first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
-  uint64_t device_seed = 0;  // unless it is 0, the process sums on a SimulatedDevice
+  // Called with the number of earlier steps and each gradient that this process computes.
+  std::function<void(uint64_t, std::span<float>)> after_gradient = {};
+  std::string rounding = {};
+  bool has_loss_scaler = false;  // it skips an update that is not finite
+  uint64_t device_seed = 0;      // unless it is 0, the process sums on a SimulatedDevice
   bool device_hangs = false;
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "hemiola/cluster/log_text.h"
+#include "hemiola/core/exit_status.h"
 
 namespace hemiola {
 
@@ -16,7 +17,8 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
       const bool is_whole_node = failed.subject == kNoWorker.value;
       const std::string worker = is_whole_node ? "" : fmt::format(", worker {}", failed.subject);
       const bool node_only = failed.what == Failed::What::node_only;
-      return {name_of(from) + worker + ": " + failed.text,
+      const bool names_node = is_exclusion(failed.code) || failed.code == ErrorCode::disputed;
+      return {names_node ? failed.text : name_of(from) + worker + ": " + failed.text,
               node_only ? std::optional(from) : std::nullopt};
     }
     case Failed::What::lost:

@@ -24,9 +24,6 @@ constexpr uint32_t kMostCountedDismissals = 4;
 // than once a minute unless it has grown by the second.
 constexpr double kChangedStep = 1.25, kCollapse = 4;
 
-// An address begins with its machine's name.
-std::string machine_in(const std::string& address) { return address.substr(0, address.rfind('/')); }
-
 Instant review_after(uint32_t dismissals, double cost, Instant now) {
   const double backoff = kReviewSeconds * std::pow(4, std::min(dismissals, kMostCountedDismissals));
   return now + seconds(std::max(backoff, kCostFactor * cost));
@@ -141,7 +138,7 @@ bool Standbys::admits(const Join& join) const {
 Standbys::Record& Standbys::note(NodeId node, const Member& member) {
   Record& record = records_[member.domain.machine];
   record.nodes.push_back(node);
-  record.machine.name = machine_in(member.address);
+  record.machine.name = member.machine_name();
   record.machine.override = options_.admits_all   ? Override::setting
                             : member.is_launchers ? Override::launcher
                                                   : Override::none;

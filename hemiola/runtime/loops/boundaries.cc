@@ -35,6 +35,7 @@ void Boundaries::arrive(bool continues_loop) {
   program_.load(continues_loop);
   after_mark();
   model_.load();
+  if (after_arrival) std::exchange(after_arrival, nullptr)();
 }
 
 Position::InnerLoop Boundaries::arrive_in(const Position::InnerLoop& loop) {
@@ -200,6 +201,7 @@ void Boundaries::end_loop(bool needs_checkpoint) {
              [this](WorkerGeneration& generation) { checkpoints_.write_after_loop(generation); },
          .before_end = save_alone});
   }
+  operations_.set_model_aside();
   pass_end_of_loop();
   note_end_of_training(false);
 }
@@ -215,6 +217,7 @@ void Boundaries::leave_loop(std::function<void()> on_settled) noexcept {
   note_end_of_training(true);
   try {
     model_.set_replicas_aside();
+    operations_.set_model_aside();
     if (writes_checkpoints_ && program_.exists()) program_.set_aside();
   } catch (const std::exception&) {
     break_->failure = std::current_exception();

@@ -81,6 +81,7 @@ class Boundaries {
   };
 
   void warn(const std::string& line);
+  std::function<void()> after_arrival;  // called once, when the snapshot is loaded
 
  private:
   void arrive(bool continues_loop);

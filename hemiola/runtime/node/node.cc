@@ -345,6 +345,7 @@ RunReport& Node::report() {
   if (report_) return *report_;
   const auto before_summary = [this](Summary& summary) {
     if (attachment_.before_summary) attachment_.before_summary();
+    summary.convictions = workers_[0]->program.convictions;
     if (checkpoints_) summary.checkpoints = checkpoints_->totals();
   };
   const bool continues = attachment_.flags.resume || has_had_membership_;

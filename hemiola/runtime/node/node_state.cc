@@ -40,6 +40,7 @@ NodeState::NodeState(const EngineConfig& config,
       sampling_(declared_.samplers(), config.sync.sampling, config.seed) {
   if (auto options = declared_.exact_steps()) {
     options->tuning = tuning;
+    options->only_warns = config.cluster.warns_of_mismatch;
     steps_ = std::make_unique<steps::NodeSteps>(std::move(*options), host);
   }
   const Place place{self, config.cluster.nodes, config.cluster.workers};
@@ -151,6 +152,8 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   (declared_.borrows_replicas() ? generation_->borrowed_replicas : generation_->replicas) =
       replicas_.get();
   generation_->steps = steps_.get();
+  generation_->leader = membership.members[0];
+  generation_->self = membership.members[place.self.value];
   finished_totals_.resize(config_.cluster.workers);
   generation_->earlier_totals = std::exchange(finished_totals_, {});
   generation_->concluded = concluded_;
@@ -194,10 +197,9 @@ void NodeState::start_steps(const Resumed* resumed) {
 
 void NodeState::make_steps(NodeCore& core, const Membership& membership,
                            const steps::ClusterLink& cluster) {
-  std::vector<NodeId> members;
-  for (const Member& member : membership.members) members.push_back(member.node);
-  core.replace(StateMachineId::steps, std::make_unique<steps::StepStateMachine>(
-                                          *steps_, tables_->place().self, members, cluster));
+  core.replace(StateMachineId::steps,
+               std::make_unique<steps::StepStateMachine>(*steps_, tables_->place().self,
+                                                         membership.members, cluster));
 }
 
 // No worker runs here any more. The state machines only hand the node's state to the others.

@@ -364,7 +364,8 @@ void RealNode::on_ready(const std::exception* failure) {
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),
                  .examples = description.examples,
-                 .state_machines = node_->declared().state_machines()});
+                 .state_machines = node_->declared().state_machines(),
+                 .fingerprints = node_->declared().fingerprints()});
     if (is_alone()) start_loop();
   } catch (const std::exception& error) {
     refuse(error);

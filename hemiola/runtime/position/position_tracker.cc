@@ -96,6 +96,13 @@ std::vector<double> PositionTracker::recall(const std::string& name) {
   return *results_of(*target_)[name][recalled_[name]++];
 }
 
+std::vector<double> PositionTracker::replace(const std::string& name, std::vector<double> values) {
+  auto& all = results_of(*target_)[name];
+  if (results_left(name) == 0) all.push_back(std::make_shared<const std::vector<double>>());
+  return *std::exchange(all[recalled_[name]++],
+                        std::make_shared<const std::vector<double>>(std::move(values)));
+}
+
 void PositionTracker::enter_target_epoch(uint32_t count) {
   target_->epoch->count = count;
   here_.epoch = target_->epoch;

@@ -56,6 +56,8 @@ class PositionTracker {
   // Whether the loop that the program begins now is the target's, and not an earlier one.
   bool is_target_loop(const std::string& name);
   std::vector<double> recall(const std::string& name);
+  // Like recall(), but later processes get `values`. The result is empty if the job has none.
+  std::vector<double> replace(const std::string& name, std::vector<double> values);
   void enter_target_epoch(uint32_t count);
   void arrive();
   // The error for a program that `has_done` something else than the job did on its way.

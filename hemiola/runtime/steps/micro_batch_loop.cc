@@ -61,6 +61,7 @@ void MicroBatchLoop::next_exact() {
     if (meet(generation)) call_steps(generation, next);
     if (!next.assignment) return end_step(generation.node.steps->committed);
     computing_ = next.assignment->index;
+    is_audit_ = next.is_audit;
     upcoming_ = std::move(next.assignment->upcoming);
   };
   slot_.until_done(attempt, boundaries_.save_alone);
@@ -69,6 +70,8 @@ void MicroBatchLoop::next_exact() {
 void MicroBatchLoop::require_valid(const Contribution& contribution) const {
   const std::vector<SummedTensor>& tensors = model_.declared().tensors;
   if (!computing_) throw Error("call contribute() once in each iteration of micro_batches()");
+  if (is_audit_ && contribution.device)
+    throw Error("while is_audit(), a contribution must have its values instead of a `device`");
   if (!model_.is_local() && contribution.tensors.size() != tensors.size()) {
     throw Error(fmt::format("a contribution has {} tensors, but the model has declared {}",
                             contribution.tensors.size(), tensors.size()));
@@ -96,11 +99,17 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
         boundaries_.save_alone);
     return true;
   }
+  const bool is_audit = std::exchange(is_audit_, false);
   bool is_charged = false, is_added = false;
   const auto attempt = [&](WorkerGeneration& generation) {
     if (is_added) return;  // the node has already reported the micro-batch to the new leader
     if (!std::exchange(is_charged, true)) generation.cost_injector.step(contribution.examples);
     if (!meet(generation)) return;
+    if (is_audit) {
+      steps::AnswerAudit call;
+      call.answer = model_.answer_for(contribution);
+      return call_steps(generation, call);
+    }
     steps::ClaimMicroBatch claim;
     claim.claim = {model_.steps_done(), index};
     call_steps(generation, claim);

@@ -24,6 +24,7 @@ class MicroBatchLoop {
   std::optional<uint32_t> first(uint32_t count);
   std::optional<uint32_t> next();
   bool contribute(const Contribution& contribution);
+  bool is_audit() const { return is_audit_; }
   std::span<const UpcomingMicroBatch> upcoming() const { return upcoming_; }
 
  private:
@@ -41,6 +42,7 @@ class MicroBatchLoop {
   Boundaries& boundaries_;
   MeteredWorker& meter_;
   std::optional<uint32_t> computing_;  // it awaits its contribute()
+  bool is_audit_ = false;
   std::vector<UpcomingMicroBatch> upcoming_;
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <cmath>
+#include <fstream>
 #include <utility>
 
 #include "hemiola/core/random.h"
@@ -11,6 +12,21 @@
 #include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::runtime {
+namespace {
+
+// Libraries choose their kernels by the processor's make, instruction sets and caches.
+uint64_t hash_of_processor() {
+  std::ifstream file("/proc/cpuinfo");
+  std::string text;
+  for (std::string line; std::getline(file, line) && !line.empty();) {
+    for (const char* key : {"model", "flags", "cache size", "Features", "CPU part"}) {
+      if (line.starts_with(key)) text += line;
+    }
+  }
+  return hash_bytes(text);
+}
+
+}  // namespace
 
 void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
   const Instant start = generation.port.now();
@@ -24,6 +40,21 @@ void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
 
 Instant busy_time(WorkerGeneration& generation) {
   return Instant{generation.port.peek_time().ns - generation.idle.ns};
+}
+
+ProgramModel::ProgramModel(const BorrowedReplicas& replicas, Variables& variables)
+    : replicas_(replicas) {
+  variables.add_counters("steps", steps_done_);
+  const auto save = [this] {
+    if (convictions.empty()) return std::string();
+    const Bytes bytes = steps::encode(Convictions{convictions});
+    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  };
+  const auto load = [this](std::string_view saved) {
+    Reader in(std::as_bytes(std::span(saved)));
+    convictions = Convictions::read(in).all;
+  };
+  variables.add("hemiola: convictions", {save, load, true});
 }
 
 void ProgramModel::fetch(WorkerGeneration& generation) {
@@ -90,6 +121,32 @@ uint64_t ProgramModel::hash() const {
   return hash;
 }
 
+uint64_t ProgramModel::rounding() const {
+  static const uint64_t processor = hash_of_processor();
+  return mix(processor, model_.rounding ? hash_bytes(model_.rounding()) : 0);
+}
+
+// Norms are never further apart than the tensors. The 1 keeps a model that is almost zero from
+// being far from another.
+steps::Opinion ProgramModel::opinion() const {
+  steps::Opinion opinion{.hash = hash(), .rounding = rounding()};
+  if (is_local()) return opinion;
+  if (model_.norms) opinion.sketch = model_.norms();
+  opinion.sketch.push_back(name_of_non_finite().empty() ? 1 : NAN);
+  return opinion;
+}
+
+steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution) const {
+  steps::AuditAnswer answer = steps::answer_for(contribution, model_.tensors);
+  answer.opinion.rounding = rounding();
+  answer.expects_overflow = model_.expects_overflow && model_.expects_overflow();
+  return answer;
+}
+
+std::string ProgramModel::name_of_non_finite() const {
+  return model_.find_non_finite ? model_.find_non_finite() : name_of_non_finite_input();
+}
+
 std::string ProgramModel::name_of_non_finite_input() const {
   for (size_t tensor = 0; tensor < outcome_.largest.size(); ++tensor) {
     if (outcome_.largest[tensor] == steps::kNotFinite) return model_.tensors[tensor].name;
@@ -105,12 +162,8 @@ bool ProgramModel::last_step_was_finite() const {
 
 void ProgramModel::require_finite() {
   if (!exists()) return;
-  const std::string name =
-      model_.find_non_finite ? model_.find_non_finite() : name_of_non_finite_input();
-  if (name.empty()) {
-    finite_after_ = steps_done();
-    return;
-  }
+  const std::string name = name_of_non_finite();
+  if (name.empty()) return note_finite();
   const bool may_be_earlier = last_step_was_finite() && finite_after_;
   throw Error(
       fmt::format(

@@ -21,9 +21,7 @@ Instant busy_time(WorkerGeneration& generation);
 
 class ProgramModel {
  public:
-  ProgramModel(const BorrowedReplicas& replicas, Variables& variables) : replicas_(replicas) {
-    variables.add_counters("steps", steps_done_);
-  }
+  ProgramModel(const BorrowedReplicas& replicas, Variables& variables);
 
   void declare(ExactModel model) { model_ = std::move(model); }
   bool exists() const { return static_cast<bool>(model_.save); }
@@ -48,8 +46,13 @@ class ProgramModel {
   void drop_state_set_aside() { set_aside_.reset(); }
 
   uint64_t hash() const;
+  steps::Opinion opinion() const;  // without what it takes from earlier comparisons
+  steps::AuditAnswer answer_for(const Contribution& contribution) const;
+  std::vector<Conviction> convictions;  // of the whole run
+
   bool last_step_was_finite() const;
   void require_finite();
+  void note_finite() { finite_after_ = steps_done_; }
 
  private:
   struct Copy {
@@ -60,6 +63,8 @@ class ProgramModel {
 
   // What the engine itself can see: a result of the last step, or the averaged values.
   std::string name_of_non_finite_input() const;
+  std::string name_of_non_finite() const;
+  uint64_t rounding() const;
 
   const BorrowedReplicas& replicas_;
   ExactModel model_;

@@ -68,9 +68,9 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
         "combine data sets instead of nesting or zipping their loops");
   }
   operations_.require_outside_loops("the next step");
-  if (model_.steps_done() % model_.declared().check_every == 0 || !model_.last_step_was_finite()) {
-    model_.require_finite();
-  }
+  const bool is_check_due =
+      model_.steps_done() % model_.declared().check_every == 0 && !meeting_.checks_finiteness();
+  if (is_check_due || !model_.last_step_was_finite()) model_.require_finite();
   const bool has_stepped = model_.steps_done() > steps_before_iteration_;
   // The scheme continues from the last average, which may be one of weights that were swapped in.
   const bool has_averaged = operations_.pass_after_average() > first_pass_of_iteration_;
@@ -148,7 +148,7 @@ void StepLoop::switch_to_local_steps_if_due() {
       static_cast<double>(model_.steps_done()) < warm_start)
     return;
   replicas_.switch_to_local_steps();
-  meeting_.compare_models_next();
+  meeting_.repair_models_next();
   operations_.run({.name = "the start of local steps", .work = [](WorkerGeneration& generation) {
                      generation.node.steps->accumulator.release_memory();
                    }});

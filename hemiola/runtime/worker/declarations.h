@@ -11,6 +11,7 @@
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/config/engine_config.h"
 #include "hemiola/core/distribution.h"
+#include "hemiola/core/fingerprints.h"
 #include "hemiola/description.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/table/options/options.h"
@@ -58,6 +59,9 @@ class Declarations {
   void add_hook(DeclaredHook hook);
   void add_exact_steps(const ExactModel& model);
   void describe(Description description);
+  void add_fingerprints(const Fingerprints& more) {
+    fingerprints_.insert(fingerprints_.end(), more.begin(), more.end());
+  }
   void require_open(const std::string& what) const;
   // Throws Error if the declarations do not fit together.
   void close();
@@ -69,6 +73,7 @@ class Declarations {
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
   const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
   uint64_t digest_of_exact_model() const { return digest_of_exact_model_; }
+  const Fingerprints& fingerprints() const { return fingerprints_; }
   const Description& description() const { return description_; }
   // The declarations that must be the same in all workers, as lines "key = value".
   const std::string& text() const { return text_; }
@@ -122,6 +127,7 @@ class Declarations {
   std::optional<steps::Options> exact_steps_;
   uint64_t digest_of_exact_model_ = 0;
   Description description_;
+  Fingerprints fingerprints_;
   std::string text_;
   bool closed_ = false;
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/core/exit_status.h"
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/unstable/core/text/failure_text.h"
@@ -118,7 +119,7 @@ void WorkerGeneration::fail(const std::exception& error) {
   call.text = exception_text(error);
   call.code = code_of(error);
   const bool is_newcomer = node.joined_running_job && place().self != NodeId{0};
-  call.node_only = dynamic_cast<const Error*>(&error) == nullptr ||
+  call.node_only = dynamic_cast<const Error*>(&error) == nullptr || is_exclusion(call.code) ||
                    (call.code == ErrorCode::invalid_input && is_newcomer);
   port.call(call);
   throw JobEnded(call.text);

@@ -44,6 +44,7 @@ struct NodeGeneration {
   ReplicaSet* borrowed_replicas = nullptr;
   steps::NodeSteps* steps = nullptr;
   uint64_t number = 0;
+  Member self = {}, leader = {};
   std::string folder = {};
   uint32_t planned_workers = 1;
   StepCost cost = {};
@@ -82,8 +83,8 @@ class WorkerGeneration {
     if (was_concluded) finish();
   }
   // Reports a failure and throws JobEnded, so the program cannot catch it and go on. An Error ends
-  // the job, because every worker would throw it, unless it is about a newcomer's input. Otherwise
-  // only this node leaves, if the others can continue.
+  // the job, because every worker would throw it, unless it is an exclusion or about a newcomer's
+  // input. Otherwise only this node leaves, if the others can continue.
   [[noreturn]] void fail(const std::exception& error);
 
   const Place& place() const { return node.tables.place(); }

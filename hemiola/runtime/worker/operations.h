@@ -40,7 +40,7 @@ class Operations {
     std::string arguments = {};
     std::vector<double> values = {};
     WorkerSlot::Attempt work = {};  // in each attempt, after synchronising; it may change `values`
-    bool averages = true;           // the borrowed replicas
+    bool averages = true;           // the borrowed replicas, or compares the models of exact steps
     bool precedes_use_of_model = false;
     std::function<void()> before_end = {};  // if the job ends meanwhile
   };
@@ -63,6 +63,7 @@ class Operations {
   bool has_used_model_first() const {
     return steps_at_last_call_ == program_.steps_done() && has_used_model_first_;
   }
+  void set_model_aside() { meeting_.set_model_aside(); }
   void note_changes() { has_seen_changes_ = true; }
 
   void enter_blocks() { is_in_blocks_ = true; }

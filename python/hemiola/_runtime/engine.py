@@ -24,7 +24,7 @@ USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
 # These may involve the other nodes. After a `break`, they may record the loop as finished.
 _COLLECTIVE_CALLS = frozenset({
     "barrier", "blocks", "checkpoint", "count_rows", "finish", "log", "next", "once", "owned_keys",
-    "push", "push_tables", "save", "step", "steps", "sum"})
+    "push", "push_tables", "require_same", "save", "step", "steps", "sum"})
 
 # Every call must know whether it is in a forked child, and os.getpid() is a system call.
 _this_process = [os.getpid()]

@@ -53,6 +53,11 @@ class ExactSteps:
         return self._engine.call("device_link", add)
 
     @property
+    def is_audit(self) -> bool:
+        """Whether the current micro-batch is only compared. It then takes no `device`."""
+        return self._engine.call("is_audit")
+
+    @property
     def is_on_device(self) -> bool:
         return self._engine.call("is_on_device")
 

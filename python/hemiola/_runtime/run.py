@@ -28,6 +28,7 @@ from .declarations import RowOptimizer
 from .engine import Engine, describe, is_normal_end
 from .epochs import Epochs
 from .exact_steps import AveragedValues, ExactSteps, find_non_finite_array
+from .fingerprints import Fingerprint, fingerprints_of_code
 from .table import (KeySampler, Table, declare_replica, number_of, prefetch_tables, pull_tables,
                     push_tables)
 from .trackers import Tracker
@@ -102,6 +103,7 @@ class Run:
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
         self._averages = self._engine.call("averages")
+        self._require_same(fingerprints_of_code())
         self._objects: dict[str, Any] = {}  # the objects registered with state(), by name
         self._save_exact_state: Callable[[], Sequence[Any]] | None = None
         self._block: slice | None = None
@@ -522,24 +524,29 @@ class Run:
 
     def _exact_steps(self, tensors: Iterable[tuple[str, int, bool]],
                      save: Callable[[], Sequence[Any]], load: Callable[[memoryview], object],
-                     hash: Callable[[], int] | None = None, check_every: int = 32,
-                     precision: str = "fixed64", identity: str = "",
-                     state_file: str = "state.bin",
-                     averaged: AveragedValues | None = None,
-                     find_non_finite: Callable[[], str] | None = None) -> ExactSteps:
+                     check_every: int = 32, precision: str = "fixed64", identity: str = "",
+                     state_file: str = "state.bin", averaged: AveragedValues | None = None,
+                     **checks: Callable[[], object]) -> ExactSteps:
         """Declares a model that is trained in exact steps, as ExactModel does in C++.
 
         `tensors` has the name and size of each summed tensor, and whether it is averaged. `save`
         returns contiguous buffers, which are not copied. The view that `load` gets is valid only
-        during the call. An exception in one of the functions fails this node, and propagates.
+        during the call. `checks` are the other functions of ExactModel, such as `hash`. An
+        exception in one of the functions fails this node, and propagates.
         """
+        checks.setdefault("find_non_finite", lambda: find_non_finite_array(save()))
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))
                                           for name, size, averaged in tensors],
-                          save, load, hash, whole_number(check_every, "check_every"), precision,
-                          identity, state_file, averaged,
-                          find_non_finite or (lambda: find_non_finite_array(save())))
+                          save, load, checks, whole_number(check_every, "check_every"), precision,
+                          identity, state_file, averaged)
         self._save_exact_state = save
         return ExactSteps(self._engine)
+
+    def _require_same(self, fingerprints: Iterable[Fingerprint]) -> None:
+        """As Run::require_same() in C++."""
+        self._engine.call("require_same", [
+            (kind, name.encode(errors="replace").decode(), hash, list(values), tolerance)
+            for kind, name, hash, values, tolerance in fingerprints])
 
     @property
     def _has_state(self) -> bool:

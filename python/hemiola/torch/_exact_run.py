@@ -9,6 +9,7 @@ import torch
 from .._core import Error
 from ._data.stream import is_stream
 from ._devices.choice import device_of
+from ._devices.rounding import describe_rounding
 from ._exact_loader import CursorLoader, ExactLoader
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
@@ -57,7 +58,10 @@ class ExactRun(Run):
                 check_every=check_every, state_file="state.safetensors",
                 identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
                 averaged=replica.averaged_values() if replica else None,
-                find_non_finite=training_state.find_non_finite)
+                find_non_finite=training_state.find_non_finite, norms=training_state.norms,
+                rounding=lambda: describe_rounding(device_of(model)),
+                expects_overflow=training_state.expects_overflow)
+            self._compare_frozen(training_state.parameters.frozen_at_join)
             device = device_of(model) if sum_on_device else torch.device("cpu")
             self._sums = StepSums(engine, tensors, precision, device, optimizers)
         except BaseException as error:

@@ -10,7 +10,12 @@ import torch
 
 from .._core import Error
 from .._runtime import run as _run
+from .._runtime.fingerprints import Fingerprint
+from ._data.sample import fingerprints_of_sample
+from ._data.stream import has_indices
+from ._devices.hashes import combine_hashes
 from ._loader import Collate, Loader, LoaderOptions, load_examples
+from ._parameters import FrozenParameters
 from ._refusals import check_indexed_dataset
 from ._safetensors import model_file_parts
 from ._seeds import SharedRandomState
@@ -62,6 +67,7 @@ class Run(_run.Run, abc.ABC):
         loader = self._make_loader(dataset, LoaderOptions(
             batch_size, micro_batch_size, shuffle, sampler, batch_sampler, steps, drop_last,
             collate_fn, num_workers, prefetch_steps))
+        self._compare_examples(dataset)
         if sampler is not None or batch_sampler is not None:
             self._random_state.advance()  # the loader has tried the sampler out
         return loader
@@ -108,6 +114,15 @@ class Run(_run.Run, abc.ABC):
     @abc.abstractmethod
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         """Implements loader()."""
+
+    def _compare_examples(self, dataset: Any) -> None:
+        if not has_indices(dataset):  # a stream is compared while it is read
+            return
+        self._require_same(fingerprints_of_sample(dataset))
+
+    def _compare_frozen(self, frozen: FrozenParameters) -> None:
+        hash = combine_hashes(frozen.initial_hashes.values())
+        self._require_same([Fingerprint("weights", "the frozen weights", hash)])
 
     def _tracker_step(self) -> int:
         return self.steps_done

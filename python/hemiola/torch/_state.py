@@ -18,7 +18,7 @@ from .._runtime.encoding import decode, encode
 from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, OutsideBuffers
 from ._devices.hashes import combine_hashes, hash_each
-from ._devices.transfers import numbers
+from ._devices.transfers import norms, numbers
 from ._optimizers import Optimizers
 from ._parameters import Parameters
 
@@ -85,6 +85,16 @@ class TrainingState:
         tensors = self._model_tensors()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
+
+    def norms(self) -> list[float]:
+        """Buffers are left out, because an evaluation may change them on each node differently."""
+        return numbers(norms([
+            parameter.detach() for name, parameter in self.parameters.trained().items()
+            if parameter.layout is torch.strided and parameter.is_floating_point()
+            and parameter.element_size() > 1 and name not in self._began_with_infinity], 2))
+
+    def expects_overflow(self) -> bool:
+        return any(scaler.get_scale() > 1 for scaler in self.scalers)
 
     def find_non_finite(self) -> str:
         """Returns the name of a tensor that training has spoilt, or "".

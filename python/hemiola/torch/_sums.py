@@ -51,7 +51,7 @@ class StepSums:
                    values: Sequence[float]) -> None:
         if self._downloader:
             self._reserve(self._downloader.sums, tensors)
-        if not self._downloader:
+        if not self._downloader or self._engine.is_audit:
             self._engine.contribute(map(_as_float32_array, tensors), examples, weight, values)
             return
         device = self._downloader.sums.device

@@ -19,9 +19,9 @@ _TOLERANCE = 1e-5  # for one term, whose magnitude is at most 2
 _SAMPLED_FLOATS = 1024  # of an array
 
 
-class Fingerprint:
+class RunningFingerprint:
     def __init__(self) -> None:
-        self._hash = 0
+        self.hash = 0
         self._sum = 0j
         self._terms = 0
 
@@ -31,7 +31,7 @@ class Fingerprint:
             tensor = value.detach().to_dense().cpu()
             self._add_array((tensor.float() if tensor.is_floating_point() else tensor).numpy())
         elif isinstance(value, bytes):
-            self._hash = zlib.crc32(b",", zlib.crc32(value, self._hash))
+            self.hash = zlib.crc32(b",", zlib.crc32(value, self.hash))
         elif isinstance(value, str | int):
             self.add(str(value).encode(errors="replace"))
         elif isinstance(value, Mapping):
@@ -50,7 +50,7 @@ class Fingerprint:
             self.add([getattr(value, field.name) for field in dataclasses.fields(value)])
 
     def numbers(self) -> list[float]:
-        return [self._hash, self._terms, self._sum.real, self._sum.imag]
+        return [self.hash, self._terms, self._sum.real, self._sum.imag]
 
     def _add_term(self, term: float) -> None:
         self._sum = self._sum * _ROTATION + term
@@ -68,6 +68,10 @@ class Fingerprint:
             self.add(array.tobytes())
 
 
+def tolerance_of(numbers: Sequence[float]) -> float:
+    return _TOLERANCE * math.sqrt(numbers[1])
+
+
 def fingerprints_match(a: Sequence[float], b: Sequence[float]) -> bool:
-    """Compares two results of Fingerprint.numbers(), or means of them."""
-    return a[:2] == b[:2] and math.dist(a[2:], b[2:]) <= _TOLERANCE * math.sqrt(a[1])
+    """Compares two results of RunningFingerprint.numbers()."""
+    return a[:2] == b[:2] and math.dist(a[2:], b[2:]) <= tolerance_of(a)

@@ -18,9 +18,10 @@ import torch
 
 from ..._core import Error, describe_work
 from ..._runtime import state as _state
+from ..._runtime.fingerprints import Fingerprint
 from ..._runtime.run import Run
 from .._seeds import SharedRandomState, derive_key, seed_generators
-from .fingerprint import Fingerprint, fingerprints_match
+from .fingerprint import RunningFingerprint, fingerprints_match, tolerance_of
 
 WINDOW_STEPS = 32
 
@@ -90,10 +91,10 @@ class _Reader:
         if loaded_state:
             _load_state(dataset, loaded_state)
         start, state = first if loaded_state else 0, loaded_state or _state_of(dataset)
-        iterator, fingerprint = iter(dataset), Fingerprint()
+        iterator, fingerprint = iter(dataset), RunningFingerprint()
         for step in itertools.count(start):
             if step % WINDOW_STEPS == 0 and step > start and step >= first:
-                state, fingerprint = _state_of(dataset), Fingerprint()
+                state, fingerprint = _state_of(dataset), RunningFingerprint()
             seed_generators(derive_key(self._key, "read", step))
             wanted = int(min(size, self._batching.pass_limit - step * size))
             examples = list(itertools.islice(iterator, wanted))
@@ -155,16 +156,15 @@ class Stream:
         return reader.current.examples, not reader.ahead
 
     def compare_if_due(self, run: Run, pass_number: int, step: int, ends_loop: bool) -> None:
-        """Raises Error if the nodes have read different examples. All call it before each step."""
+        """Leaves out a node that has read other examples. All call it before each step."""
         _, ends_pass = self.batch(pass_number, step)
         if not (step == 0 or (step + 1) % WINDOW_STEPS == 0 or ends_pass or ends_loop):
             return
         assert self._position
-        nodes, *sums = run.sum([1, *self._position.fingerprint])
-        if not fingerprints_match(self._position.fingerprint, [total / nodes for total in sums]):
-            raise Error(f"the nodes have read different examples from {self._name} by step {step} "
-                        f"of pass {pass_number}; give each the same files in the same order, seed "
-                        "any shuffling, and do not split the stream by rank")
+        numbers = self._position.fingerprint
+        name = f"the examples of {self._name} up to step {step} of pass {pass_number}"
+        run._require_same([Fingerprint("example", name, int(numbers[0]), numbers[1:],
+                                       tolerance_of(numbers))])
 
     def _read_up_to(self, pass_number: int, step: int) -> _Reader:
         reader, saved = self._reader, self._position

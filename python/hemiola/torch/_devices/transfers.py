@@ -71,10 +71,15 @@ def numbers(values: Sequence[Any]) -> list[Any]:
         vector.tolist() for vector in download([torch.stack(group) for group in groups])])
 
 
+def norms(tensors: Sequence[torch.Tensor | None], order: float) -> list[Any]:
+    """Replaces each tensor by its vector norm. It does not wait."""
+    return _replace_groups(tensors, lambda groups: [torch._foreach_norm(group, order)
+                                                    for group in groups])
+
+
 def largest_magnitudes(tensors: Sequence[torch.Tensor | None]) -> list[Any]:
     """Replaces each tensor by its abs().max(), which is NaN if any value is. It does not wait."""
-    return _replace_groups(tensors, lambda groups: [torch._foreach_norm(group, math.inf)
-                                                    for group in groups])
+    return norms(tensors, math.inf)
 
 
 def copy_all(targets: Sequence[torch.Tensor], sources: Sequence[torch.Tensor]) -> None:

@@ -15,6 +15,7 @@ from .._embeddings.modules import connect, declarations_in, embeddings_in
 from .._embeddings.saved_rows import SavedRows
 from .._embeddings.tables import JobTables
 from .._loader import Loader, LoaderOptions
+from .._parameters import FrozenParameters
 from .._run import Run
 from . import progress
 from .loader import TableLoader, Training
@@ -52,6 +53,7 @@ class TableRun(Run):
             if dense.tensors:
                 dense.copy_tensors_in()
                 self.replica(replica.NAME, dense.values, dense.statistics)
+            self._compare_frozen(FrozenParameters(dict(model.named_parameters())))
             self._facts = dense.facts()
             self._engine.call("describe", self._facts, 0)
             self._engine.call("state", "torch_state", node_state.save, node_state.load)

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/wire.h"
+
+namespace hemiola {
+
+// A node that was left out of a job because its results differed from those of the others.
+struct Conviction {
+  std::string machine;
+  uint32_t node = 0;
+  uint64_t last_good_step = 0;  // its work in later steps may have harmed the model
+};
+
+struct Convictions {
+  std::vector<Conviction> all;
+
+  void write(Writer& out) const {
+    for (const Conviction& one : all)
+      out.put_text(one.machine).put(one.node).put(one.last_good_step);
+  }
+  static Convictions read(Reader& in) {
+    Convictions convictions;
+    while (in.left() > 0)
+      convictions.all.push_back({in.get_text(), in.get<uint32_t>(), in.get<uint64_t>()});
+    return convictions;
+  }
+};
+
+}  // namespace hemiola

@@ -1,0 +1,71 @@
+#include "hemiola/core/fingerprints.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <deque>
+#include <map>
+#include <string_view>
+
+namespace hemiola {
+namespace {
+
+bool match(const Fingerprint& a, const Fingerprint& b) {
+  if (std::isinf(a.tolerance) || std::isinf(b.tolerance)) return true;
+  if (a.hash != b.hash || a.values.size() != b.values.size()) return false;
+  double distance = 0;
+  for (size_t i = 0; i < a.values.size(); ++i)
+    distance = std::hypot(distance, a.values[i] - b.values[i]);
+  return distance <= std::max(a.tolerance, b.tolerance);
+}
+
+const char* likely_cause(Fingerprint::Kind kind) {
+  switch (kind) {
+    case Fingerprint::Kind::code:
+      return "one of them is an old copy, or was edited after the job had started";
+    case Fingerprint::Kind::weights:
+      return "load them from the same file, or seed their initial values";
+    case Fingerprint::Kind::example:
+      break;
+  }
+  return "look for a split or shuffle without a seed, such as random_split(), an old copy of the "
+         "data, an unsorted list of files, or a split by rank";
+}
+
+}  // namespace
+
+void write(Writer& out, const Fingerprints& fingerprints) {
+  out.put(static_cast<uint32_t>(fingerprints.size()));
+  for (const auto& [kind, name, hash, values, tolerance] : fingerprints)
+    out.put(kind).put_text(name).put(hash).put_all<double>(values).put(tolerance);
+}
+
+Fingerprints read_fingerprints(Reader& in) {
+  Fingerprints fingerprints;
+  for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
+    fingerprints.push_back({in.get<Fingerprint::Kind>(), in.get_text(), in.get<uint64_t>(),
+                            in.get_all<double>(), in.get<double>()});
+    if (fingerprints.back().kind > Fingerprint::Kind::example) in.fail();
+  }
+  return fingerprints;
+}
+
+const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints& reference) {
+  std::map<std::string_view, std::deque<const Fingerprint*>> by_name;
+  for (const Fingerprint& theirs : reference) by_name[theirs.name].push_back(&theirs);
+  for (const Fingerprint& ours : own) {
+    auto& theirs = by_name[ours.name];
+    if (theirs.empty()) continue;
+    if (!match(ours, *theirs.front())) return &ours;
+    theirs.pop_front();
+  }
+  return nullptr;
+}
+
+std::string difference_text(const Fingerprint& own, const std::string& who,
+                            const std::string& other) {
+  return fmt::format("{} differs from {} in {}; {}", who, other, own.name, likely_cause(own.kind));
+}
+
+}  // namespace hemiola

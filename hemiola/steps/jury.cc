@@ -1,0 +1,133 @@
+#include "hemiola/steps/jury.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <ranges>
+#include <tuple>
+
+#include "hemiola/core/conviction.h"
+
+namespace hemiola::steps {
+namespace {
+
+constexpr const char* kCauses =
+    "look for faulty hardware, other data or libraries, and state that the script has not "
+    "registered or changes on one node only";
+
+}  // namespace
+
+size_t Jury::votes_of(const std::set<NodeId>& nodes, const std::set<NodeId>& parties) const {
+  const uint64_t first = machine_of(*parties.begin());
+  const bool is_internal =
+      std::ranges::all_of(parties, [&](NodeId party) { return machine_of(party) == first; });
+  std::set<std::pair<uint64_t, NodeId>> voters;
+  for (const NodeId node : nodes)
+    voters.emplace(machine_of(node), is_internal && machine_of(node) == first ? node : NodeId{0});
+  return voters.size();
+}
+
+std::set<NodeId> Jury::parties(const Opinions& opinions, const Contradict& contradict) {
+  std::set<NodeId> found;
+  for (const NodeId a : std::views::keys(opinions)) {
+    if (std::ranges::any_of(std::views::keys(opinions), [&](NodeId b) { return contradict(a, b); }))
+      found.insert(a);
+  }
+  return found;
+}
+
+std::optional<Verdict> Jury::vote(const Opinions& opinions, const Contradict& contradict,
+                                  const std::set<NodeId>& unrepeatable) const {
+  const std::set<NodeId> disputants = parties(opinions, contradict);
+  if (disputants.empty()) return std::nullopt;
+  // A node that rounds differently can decide only between results that are far apart.
+  const auto sides_with = [&](NodeId node, NodeId party) {
+    const Opinion& own = opinions.at(node);
+    if (own.hash == opinions.at(party).hash) return true;
+    return !contradict(node, party) && !are_far_apart(own, opinions.at(party)) &&
+           std::ranges::any_of(disputants, [&](NodeId rival) {
+             return contradict(party, rival) && are_far_apart(own, opinions.at(rival));
+           });
+  };
+  std::map<NodeId, std::tuple<size_t, bool>> support;
+  std::map<NodeId, bool> has_member;
+  for (const NodeId party : disputants) {
+    std::set<NodeId> supporters;
+    for (const auto& [node, opinion] : opinions) {
+      if (unrepeatable.contains(party) || unrepeatable.contains(node) || !sides_with(node, party))
+        continue;
+      supporters.insert(node);
+      has_member[party] |= disputants.contains(node) && !opinion.is_newcomer;
+    }
+    support[party] = {votes_of(supporters, disputants), opinions.at(party).is_finite()};
+  }
+  const auto rank = [&](NodeId party) { return std::pair(support[party], has_member[party]); };
+  Verdict verdict{.winner = std::ranges::max(disputants, {}, rank)};
+  for (const NodeId party : disputants) {
+    if (!contradict(party, verdict.winner)) continue;
+    verdict.losers.push_back(party);
+    if (support[party] < support[verdict.winner]) continue;
+    const bool is_tie = rank(party) == rank(verdict.winner);
+    verdict.kind = std::max(verdict.kind, is_tie ? Verdict::Kind::tie : Verdict::Kind::refusal);
+  }
+  return verdict;
+}
+
+bool Jury::announce(const Verdict& verdict, const Opinions& opinions, const std::string& subject,
+                    Outbox& out) {
+  const auto send_to_all = [&](Kind kind, const Bytes& body) {
+    for (NodeId node{0}; node.value < nodes(); ++node.value) out.send(node, kind, body);
+  };
+  Convictions convictions;
+  std::map<NodeId, StepsFailed> failures;
+  for (const NodeId loser : verdict.losers) {
+    const uint64_t good = opinions.at(loser).last_good_step;
+    const std::string difference = fmt::format("{} differs from {} in its {}", name_of(loser),
+                                               name_of(verdict.winner), subject);
+    if (only_warns_) {
+      warn_of(loser, fmt::format("{}; {}", difference, kCauses), out);
+    } else if (verdict.kind == Verdict::Kind::tie) {
+      const std::string why = fmt::format(
+          "{}, and no other machine can say which is right, so the job stops without saving; they "
+          "last agreed after {} steps; {}, and then resume from the last checkpoint",
+          difference, good, kCauses);
+      send_to_all(Kind::steps_failed, encode(StepsFailed{why, ErrorCode::disputed}));
+      return true;
+    } else if (verdict.kind == Verdict::Kind::refusal) {
+      failures.insert({loser,
+                       {fmt::format("{}, and is refused because it came later; on both, {}",
+                                    difference, kCauses),
+                        ErrorCode::differs}});
+    } else {
+      const Member& member = members_[loser.value];
+      convictions.all.push_back({member.machine_name(), member.node.value, good});
+      failures.insert({loser,
+                       {fmt::format("{}, and is left out; the last step known to be good is {}; {}",
+                                    difference, good, kCauses),
+                        ErrorCode::faulty}});
+    }
+  }
+  if (!convictions.all.empty()) {
+    send_to_all(Kind::convictions, encode(convictions));
+    add_neighbours(failures);
+  }
+  for (const auto& [node, failure] : failures) out.send(node, Kind::steps_failed, encode(failure));
+  return !only_warns_;
+}
+
+// They may share the fault. But the job needs a machine with which to go on.
+void Jury::add_neighbours(std::map<NodeId, StepsFailed>& failures) const {
+  std::map<uint64_t, StepsFailed> by_machine;
+  for (const auto& [node, failure] : failures) by_machine.emplace(machine_of(node), failure);
+  const auto is_faulty = [&](const Member& m) { return by_machine.contains(m.domain.machine); };
+  if (std::ranges::all_of(members_, is_faulty)) return;
+  for (NodeId node{0}; node.value < nodes(); ++node.value) {
+    if (is_faulty(members_[node.value])) failures.emplace(node, by_machine.at(machine_of(node)));
+  }
+}
+
+void Jury::warn_of(NodeId node, const std::string& text, Outbox& out) {
+  if (warned_of_.insert(node).second) out.log(Level::warning, text);
+}
+
+}  // namespace hemiola::steps

@@ -1,0 +1,90 @@
+#include "hemiola/steps/opinion.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+
+#include "hemiola/core/random.h"
+#include "hemiola/unstable/core/hash.h"
+
+namespace hemiola::steps {
+namespace {
+
+constexpr size_t kBuckets = 64;
+// Relative. It lies between what bfloat16 does to a gradient, and what another example does.
+constexpr double kFarDistance = 0.03;
+
+void add_to_sketch(std::span<const float> values, uint64_t key, std::span<double> sketch) {
+  for (size_t first = 0; first < values.size(); first += kBuckets) {
+    const uint64_t signs = mix(key, first), offset = mix(signs, first);
+    for (size_t i = 0; i < std::min(kBuckets, values.size() - first); ++i) {
+      const auto sign = static_cast<uint32_t>(signs >> i << 31);
+      sketch[(offset + i) % kBuckets] +=
+          std::bit_cast<float>(std::bit_cast<uint32_t>(values[first + i]) ^ sign);
+    }
+  }
+}
+
+Exponent largest_exponent(std::span<const float> values, float weight) {
+  if (values.empty() || weight == 0) return kUnused;
+  uint32_t largest = 0;
+  for (const float value : values)
+    largest = std::max(largest, std::bit_cast<uint32_t>(value * weight) >> 23 & 0xff);
+  return static_cast<Exponent>(largest);
+}
+
+}  // namespace
+
+bool Opinion::is_finite() const {
+  return std::ranges::all_of(sketch, [](double value) { return std::isfinite(value); });
+}
+
+void Opinion::write(Writer& out) const {
+  out.put(hash).put_all<double>(sketch).put(rounding).put(previous_hash).put(last_good_step);
+  out.put(is_newcomer);
+}
+Opinion Opinion::read(Reader& in) {
+  return {in.get<uint64_t>(), in.get_all<double>(), in.get<uint64_t>(),
+          in.get<uint64_t>(), in.get<uint64_t>(),   in.get<bool>()};
+}
+
+bool are_far_apart(const Opinion& a, const Opinion& b) {
+  if (a.hash == b.hash || a.sketch.size() != b.sketch.size()) return false;
+  if (!a.is_finite() || !b.is_finite()) return a.is_finite() != b.is_finite();
+  double of_difference = 0, of_a = 0, of_b = 0;
+  for (size_t i = 0; i < a.sketch.size(); ++i) {
+    of_difference += (a.sketch[i] - b.sketch[i]) * (a.sketch[i] - b.sketch[i]);
+    of_a += a.sketch[i] * a.sketch[i];
+    of_b += b.sketch[i] * b.sketch[i];
+  }
+  return of_difference > kFarDistance * kFarDistance * std::max(of_a, of_b);
+}
+
+bool are_proven_alike(const Opinion& a, const Opinion& b) {
+  return a.rounding == b.rounding && a.previous_hash == b.previous_hash && a.previous_hash != 0;
+}
+
+void AuditAnswer::write(Writer& out) const {
+  opinion.write(out);
+  out.put_all<Exponent>(largest).put(expects_overflow).put(spent);
+}
+AuditAnswer AuditAnswer::read(Reader& in) {
+  return {Opinion::read(in), in.get_all<Exponent>(), in.get<bool>(), in.get<Duration>()};
+}
+
+AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors) {
+  const auto weight = static_cast<float>(contribution.weight_in_mean());
+  // The loss tells two gradients apart even if both have overflowed.
+  const double loss = contribution.values.empty() ? 0 : contribution.values[0];
+  AuditAnswer answer{{.hash = mix(std::bit_cast<uint32_t>(weight), std::bit_cast<uint64_t>(loss)),
+                      .sketch = std::vector<double>(kBuckets)}};
+  for (size_t t = 0; t < tensors.size(); ++t) {
+    const std::span<const float> values = contribution.tensors[t];
+    answer.opinion.hash = mix(answer.opinion.hash, hash_bytes(std::as_bytes(values)));
+    answer.largest.push_back(largest_exponent(values, tensors[t].averaged ? weight : 1));
+    if (tensors[t].averaged) add_to_sketch(values, t, answer.opinion.sketch);
+  }
+  return answer;
+}
+
+}  // namespace hemiola::steps

@@ -1,0 +1,99 @@
+#include "hemiola/steps/second_opinions.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+namespace hemiola::steps {
+namespace {
+
+constexpr uint32_t kStrikesToConvict = 3;
+constexpr uint64_t kStepsBetweenStrikes = 8;  // at most
+
+}  // namespace
+
+// Another dropout mask may give a somewhat smaller value, and a NaN may show in other tensors.
+bool SecondOpinions::Doubt::is_shared_by(const AuditAnswer& answer) const {
+  require_well_formed(tensor < answer.largest.size());
+  return std::ranges::max(answer.largest) == kNotFinite ||
+         answer.largest[tensor] >= reported - Range::kHeadroom / 2;
+}
+
+bool SecondOpinions::confirm(const OpenStep& open, const std::map<uint32_t, SentReport>& reports,
+                             const MicroBatchScheduler& speeds, Outbox& out) {
+  if (jury_.nodes() == 1) return true;
+  if (doubt_) return doubt_->is_dispelled && (doubt_.reset(), true);
+  Doubt worst;
+  int most = 0;
+  for (const SentReport& report : std::views::values(reports)) {
+    for (size_t tensor = 0; tensor < report.largest.size(); ++tensor) {
+      const Exponent largest = report.largest[tensor];
+      const int excess = largest == kNotFinite ? kNotFinite : largest - open.ranges[tensor].limit;
+      if (excess <= most) continue;
+      most = excess;
+      worst = {open.step, report.index, tensor, largest, report.sender};
+    }
+  }
+  const auto witness = most > 0 ? witness_for(worst.sender, speeds) : std::nullopt;
+  if (!witness) return true;
+  worst.witness = *witness;
+  doubt_ = worst;
+  out.send(*witness, Kind::audit_request, encode(AuditRequest{worst.index}));
+  return false;
+}
+
+// The fastest node, if possible of another machine.
+std::optional<NodeId> SecondOpinions::witness_for(NodeId sender,
+                                                  const MicroBatchScheduler& speeds) const {
+  std::vector<NodeId> others;
+  for (NodeId node{0}; node.value < jury_.nodes(); ++node.value) {
+    if (node != sender && !is_suspect(node)) others.push_back(node);
+  }
+  if (others.empty()) return std::nullopt;
+  return std::ranges::min(others, {}, [&](NodeId node) {
+    return std::pair(jury_.machine_of(node) == jury_.machine_of(sender),
+                     speeds.speed_of(node).seconds());
+  });
+}
+
+void SecondOpinions::on_answer(NodeId node, AuditAnswer answer, Outbox& out) {
+  require_well_formed(doubt_ && node == (doubt_->of_witness ? doubt_->sender : doubt_->witness));
+  if (doubt_->of_witness) return judge_sender(answer, out);
+  doubt_->is_dispelled = doubt_->is_shared_by(answer);
+  if (doubt_->is_dispelled) return;
+  doubt_->of_witness = std::move(answer.opinion);
+  out.send(doubt_->sender, Kind::audit_request, encode(AuditRequest{doubt_->index}));
+}
+
+void SecondOpinions::judge_sender(const AuditAnswer& again, Outbox& out) {
+  Doubt& doubt = *doubt_;
+  const bool is_overflow_of_scaler = again.expects_overflow && doubt.reported == kNotFinite;
+  doubt.is_dispelled = is_overflow_of_scaler && !are_proven_alike(again.opinion, *doubt.of_witness);
+  if (doubt.is_dispelled) return;
+  const std::string subject =
+      fmt::format("gradient in step {}, which is {}", doubt.step + 1,
+                  doubt.reported == kNotFinite ? "NaN or infinite" : "far too large");
+  const bool recurs = doubt.is_shared_by(again);
+  if (recurs) {
+    Strikes& strikes = strikes_[doubt.sender];
+    strikes = {doubt.step - strikes.last_step <= kStepsBetweenStrikes ? strikes.count + 1 : 1,
+               doubt.step};
+    const Verdict verdict{.winner = doubt.witness, .losers = {doubt.sender}};
+    if (strikes.count >= kStrikesToConvict &&
+        jury_.announce(verdict, {{doubt.sender, again.opinion}}, subject, out))
+      return;
+  }
+  if (recurs || !is_overflow_of_scaler) {
+    jury_.warn_of(doubt.sender,
+                  fmt::format("{} differs from {} in its {}; the others repeat its share of the "
+                              "step, so the model is undamaged",
+                              jury_.name_of(doubt.sender), jury_.name_of(doubt.witness), subject),
+                  out);
+  }
+  suspects_.insert(doubt.sender);
+  out.send(doubt.sender, Kind::discard_sum, {});
+}
+
+}  // namespace hemiola::steps

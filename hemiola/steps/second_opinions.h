@@ -1,0 +1,67 @@
+// Keeps a NaN or an overflow out of a step unless another node gets it too. It runs on the leader.
+//
+// If the micro-batch is clean there, the sender discards its whole sum and gets no more work in
+// this step. That leaves the model undamaged, so there is no hurry to convict it: it must also get
+// the bad value a second time, and do so in three steps that are close together.
+//
+// Under a loss scaler an overflow must count, or the scale would not fall. There it is doubted only
+// between nodes that are proven to round alike.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "hemiola/steps/jury.h"
+#include "hemiola/steps/messages.h"
+#include "hemiola/steps/scheduler.h"
+
+namespace hemiola::steps {
+
+struct SentReport : MicroBatchReport {
+  NodeId sender;
+};
+
+class SecondOpinions {
+ public:
+  // `jury` must outlive this.
+  explicit SecondOpinions(Jury& jury) : jury_(jury) {}
+
+  // Returns whether the reports of the whole step can be believed. If not, call it again after
+  // each answer, and when a suspect has discarded its sum.
+  bool confirm(const OpenStep& open, const std::map<uint32_t, SentReport>& reports,
+               const MicroBatchScheduler& speeds, Outbox& out);
+  void on_answer(NodeId node, AuditAnswer answer, Outbox& out);
+  void on_sum_discarded() { doubt_.reset(); }
+  void end_step() { suspects_.clear(); }
+
+  bool is_suspect(NodeId node) const { return suspects_.contains(node); }
+
+ private:
+  struct Doubt {
+    uint64_t step = 0;
+    uint32_t index = 0;
+    size_t tensor = 0;
+    Exponent reported = 0;
+    NodeId sender, witness;
+    std::optional<Opinion> of_witness = {};
+    bool is_dispelled = false;
+
+    bool is_shared_by(const AuditAnswer& answer) const;
+  };
+  struct Strikes {
+    uint32_t count = 0;
+    uint64_t last_step = 0;
+  };
+
+  std::optional<NodeId> witness_for(NodeId sender, const MicroBatchScheduler& speeds) const;
+  void judge_sender(const AuditAnswer& again, Outbox& out);
+
+  Jury& jury_;
+  std::optional<Doubt> doubt_;
+  std::set<NodeId> suspects_;  // in the open step
+  std::map<NodeId, Strikes> strikes_;
+};
+
+}  // namespace hemiola::steps

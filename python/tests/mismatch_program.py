@@ -1,0 +1,62 @@
+"""The job of mismatch_test.py. Its arguments say how it behaves, and all nodes get the same."""
+
+import os
+import random
+import sys
+
+import hemiola.torch
+import numpy as np
+import torch
+from torch import nn
+
+PLAN = sys.argv[1:]
+IS_ODD = os.environ.get("RANK") == ("0" if "on_leader" in PLAN else "1")
+EPOCHS = 5 if "longer" in PLAN else 4
+
+
+class Points(torch.utils.data.Dataset):
+    def __init__(self):
+        self.points = torch.randn(160, 64)
+        self.own = np.random.default_rng()
+
+    def __len__(self):
+        return len(self.points)
+
+    def __getitem__(self, index):
+        point = self.points[index] + 0.01 * torch.randn(64)
+        if "augments" in PLAN and self.own.random() < 0.2:
+            point = -point
+        return point, int(self.points[index].norm() > 8)
+
+
+torch.manual_seed(1 if "other_data" in PLAN else 0)
+data = Points()
+model = nn.Sequential(nn.Linear(64, 300), nn.GELU(), nn.Linear(300, 2))
+if "unseeded" in PLAN:
+    torch.seed()
+    data, _ = torch.utils.data.random_split(data, [128, 32])
+if "other_threads" in PLAN:
+    torch.set_num_threads(2 if IS_ODD else 1)
+optimizer = torch.optim.AdamW(model.parameters(), lr=0.01)
+scaler = torch.amp.GradScaler("cpu", init_scale=2**22 if "fp16" in PLAN else 2**16)
+
+run = hemiola.torch.join(model, optimizer, [scaler], check_every=4)
+if "late_loader" in PLAN:
+    run.barrier()
+loader = run.loader(data, batch_size=32, micro_batch_size=4)
+for epoch in run.epochs(EPOCHS):
+    for step in loader:
+        for points, labels in step:
+            with torch.autocast("cpu", torch.float16, enabled="fp16" in PLAN):
+                loss = nn.functional.cross_entropy(model(points), labels)
+            scaler.scale(loss).backward()
+            step.record(loss)
+            if "nondeterministic" in PLAN:
+                model[0].weight.grad *= 1 + 1e-6 * random.SystemRandom().random()
+            if "nan" in PLAN and IS_ODD and step.number >= 2:
+                model[0].weight.grad[0, 0] = torch.nan
+        scaler.step(optimizer)
+        scaler.update()
+        if "last_weight" in PLAN and IS_ODD and step.number == 5 * EPOCHS - 1:
+            model[2].bias.data[0] *= -1
+run.save("model.safetensors")

@@ -1,0 +1,169 @@
+"""PyTorch jobs in which a node has other code, examples or results, and healthy ones that might
+seem to. tests/steps/audits_test.cc has the oracles, and fleet_test.py the exclusion of machines."""
+
+import json
+import math
+import random
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torch
+from hemiola.torch._data.sample import fingerprints_of_sample
+from jobs import Job, write_script
+
+PROGRAM = Path(__file__).with_name("mismatch_program.py")
+
+
+def train(nodes, *plan, options=(), script=PROGRAM):
+    return Job(script, *plan, nodes=nodes, options=["--out=run", *options])
+
+
+def summary():
+    return json.loads(Path("run/summary.json").read_text())
+
+
+@pytest.fixture(scope="module")
+def solo_model(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("solo")
+    subprocess.run(["env", "OMP_NUM_THREADS=1", sys.executable, PROGRAM], cwd=folder, check=True)
+    return (folder / "model.safetensors").read_bytes()
+
+
+class Examples:
+    def __init__(self, example):
+        self.example = example
+
+    def __len__(self):
+        return 100
+
+    def __getitem__(self, index):
+        return self.example(index)
+
+
+def differ(first, second):
+    return any(a.tolerance != math.inf != b.tolerance and (
+        a.hash != b.hash or math.dist(a.values, b.values) > a.tolerance)
+        for a, b in zip(*(fingerprints_of_sample(Examples(f)) for f in (first, second))))
+
+
+def test_the_sample_tells_other_examples_from_harmless_differences():
+    images = torch.randint(1, 255, (100, 3, 32, 32), dtype=torch.uint8)
+    one_hot, own = torch.eye(100), random.Random(1)
+    assert differ(lambda i: images[i], lambda i: images[99 - i])
+    assert differ(lambda i: one_hot[i], lambda i: one_hot[i - 1])
+    assert differ(lambda i: {"text": "a"}, lambda i: {"text": "b"})
+    assert differ(lambda i: (own.random(), i), lambda i: (own.random(), i + 1))
+    assert differ(lambda i: torch.rand(3) + i, lambda i: torch.rand(3) - i)
+
+    assert not differ(lambda i: images[i], lambda i: images[i] + (images[i] % 5 == 0))
+    assert not differ(lambda i: i / 3, lambda i: i / 3 * (1 + 1e-6))
+    assert not differ(lambda i: f"/data/{i}.png", lambda i: f"/home/me/{i}.png")
+    assert not differ(*[lambda i: (torch.rand(3), np.random.rand(), random.random())] * 2)
+    assert not differ(*[lambda i: (i * (own.random() < 0.2), i)] * 2)
+
+
+def test_the_sample_leaves_all_generators_as_they_were():
+    def draws(samples):
+        torch.manual_seed(1), np.random.seed(1), random.seed(1)
+        data = Examples(lambda _: [torch.rand(()).item(), np.random.rand(), random.random(),
+                                   data.own[0].random(), data.own[1].random(),
+                                   torch.rand((), generator=data.own[2]).item()])
+        data.own = [random.Random(1), np.random.default_rng(1), torch.Generator().manual_seed(1)]
+        if samples:
+            assert fingerprints_of_sample(torch.utils.data.Subset(data, range(50)))
+        return data[0]
+
+    assert draws(True) == draws(False)
+
+
+@pytest.mark.parametrize("plan", [["unseeded"], ["unseeded", "late_loader"]])
+def test_a_split_without_a_seed_ends_the_job_unless_it_only_warns(plan):
+    job = train(2, *plan)
+    assert job.wait() == 1 and not Path("model.safetensors").exists()
+    assert all(word in job.output for word in ("node 1 on", " of example ", "without a seed"))
+    job = Job(PROGRAM, *plan, nodes=2, options=["cluster.on_mismatch=warn"])
+    assert job.wait() == 0 and "without a seed" in job.output
+
+
+def test_the_adapters_compare_the_examples_too():
+    job = Job(write_script("""
+        import torch
+        from hemiola.accelerate import Accelerator
+        accelerator, model = Accelerator(gradient_accumulation_steps=2), torch.nn.Linear(1, 1)
+        model, optimizer, loader = accelerator.prepare(
+            model, torch.optim.SGD(model.parameters()),
+            torch.utils.data.DataLoader(torch.rand(8, 1)))
+        for _ in accelerator.epochs(1):
+            for batch in loader:
+                with accelerator.accumulate(model):
+                    accelerator.backward(model(batch).sum())
+                    optimizer.step()
+    """), nodes=2)
+    assert job.wait() == 1 and "in example 0" in job.output
+
+
+def test_a_replacement_with_an_edited_module_is_not_started_again():
+    write_script("FACTOR = 1", "local.py")
+    job = Job(write_script("""
+        import os, time, hemiola, local
+        run = hemiola.join()
+        for epoch in run.epochs():
+            if epoch == 2 and run.id == 1:
+                open("local.py", "w").write("FACTOR = 1000")
+                os.kill(os.getpid(), 9)
+            time.sleep(0.02)
+            if run.sum(os.path.exists("finish")):
+                break
+    """), nodes=2, options=["--out=run"])
+    job.wait_until(lambda: "the module local (local.py)" in job.output)
+    Path("finish").touch()
+    assert job.wait() == 0 and summary()["survived"]["nodes_joined"] == 0
+
+
+@pytest.mark.parametrize("late", [[], ["late_loader"]])
+def test_a_resume_may_edit_the_script_but_warns_of_other_examples(late):
+    shutil.copy(PROGRAM, "train.py")
+    assert train(1, *late, script="train.py").wait() == 0
+    Path("train.py").write_text(PROGRAM.read_text() + "# edited")
+    shutil.copytree("run", "first")
+    job = train(2, "longer", *late, options=["--resume"], script="train.py")
+    assert job.wait() == 0 and "differs" not in job.output
+    job = Job(PROGRAM, "longer", "other_data", *late, nodes=1, options=["--resume=first"])
+    assert job.wait() == 0 and " of example " in job.output
+
+
+def test_nan_from_one_node_under_a_scaler_changes_no_bit_and_is_named(solo_model):
+    assert train(2, "nan").wait() == 0
+    assert Path("model.safetensors").read_bytes() == solo_model
+    assert [(one["node"], one["last_good_step"]) for one in summary()["faulty"]] == [(1, 0)]
+
+
+def test_a_leader_whose_weight_flips_in_the_last_step_does_not_save_it(solo_model):
+    assert train(3, "last_weight", "on_leader").wait() == 0
+    assert Path("model.safetensors").read_bytes() == solo_model
+    assert [(one["node"], one["last_good_step"]) for one in summary()["faulty"]] == [(0, 16)]
+
+
+def test_two_nodes_that_disagree_stop_and_keep_the_checkpoint_on_which_they_agreed(solo_model):
+    job = train(2, "last_weight", options=["checkpoint.every=1 epoch"])
+    assert job.wait() == 1 and not Path("model.safetensors").exists()
+    assert job.events("run_failed")[0]["code"] == "disputed"
+    assert train(1, options=["--resume"]).wait() == 0
+    assert Path("model.safetensors").read_bytes() == solo_model
+
+
+@pytest.mark.parametrize("plan", ["augments", "nondeterministic", "other_threads", "fp16",
+                                  "augments fp16", "other_instructions fp16"])
+def test_two_healthy_nodes_both_finish(plan):
+    script = write_script(f"""
+        import os, runpy
+        if {"other_instructions" in plan} and os.environ["RANK"] == "1":
+            os.environ |= dict(ATEN_CPU_CAPABILITY="default", MKL_ENABLE_INSTRUCTIONS="SSE4_2")
+        runpy.run_path({str(PROGRAM)!r})
+    """)
+    job = train(2, *plan.split(), script=script)
+    assert job.wait() == 0 and "survived" not in summary() and "differs" not in job.output

@@ -1,0 +1,285 @@
+// The oracles of audits, second opinions and verdicts, on simulated jobs whose nodes all run the
+// same program. Healthy machines must never be accused, however differently they compute. A faulty
+// one must be named, or leave no trace in the model.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <memory>
+
+#include "hemiola/core/exit_status.h"
+#include "tests/steps/faulty_job.h"
+#include "tests/support/seeds.h"
+
+namespace hemiola::test {
+namespace {
+
+using Process = FaultyJob::Process;
+
+constexpr float kNaN = std::numeric_limits<float>::quiet_NaN();
+
+void scale(std::span<float> gradient, double factor) {
+  for (float& value : gradient) value = static_cast<float>(value * factor);
+}
+
+Hardware draw_machines(Random& random, uint32_t least_machines) {
+  const auto machines = static_cast<uint32_t>(least_machines + random.below(2));
+  Hardware hardware{.first_nodes = static_cast<uint32_t>(std::max(machines, 2u) + random.below(2))};
+  for (uint32_t node = 0; node < kMaxNodes; ++node)
+    hardware.machines.push_back(node < machines ? node : random.below(machines));
+  return hardware;
+}
+
+// ---- Healthy machines
+
+enum Nature : uint64_t {
+  kOtherRounding,
+  kUndeclaredRounding,
+  kNondeterministicKernels,
+  kOwnGenerator,
+  kOtherDropout,
+  kOverflowsOfScaler,
+  kNatures
+};
+
+// The control has machines that claim to draw the same dropout masks, but do not.
+Hardware healthy_hardware(uint64_t seed, bool hides_devices = false) {
+  const auto random = std::make_shared<Random>(mix(seed, 1));
+  Hardware hardware = draw_machines(*random, 1);
+  const double chance = std::array{0.02, 0.2, 0.5, 0.9, 1.0}[random->below(5)];
+  const bool affects_all = random->chance(0.5);
+  hardware.adapt = [=, machines = hardware.machines](NodeId node, Training& training) {
+    const uint64_t kind = machines[node.value] % 2;
+    const uint64_t nature = seed % kNatures;
+    if (nature == kOtherRounding || nature == kOverflowsOfScaler ||
+        (nature == kOtherDropout && !hides_devices))
+      training.rounding = std::to_string(kind);
+    training.has_loss_scaler = nature == kOverflowsOfScaler;
+    training.after_gradient = [=](uint64_t step, std::span<float> gradient) {
+      if (nature <= kUndeclaredRounding && kind == 1) scale(gradient, 1 + 2e-7);
+      if (nature == kNondeterministicKernels && (affects_all || kind == 1) &&
+          random->chance(chance))
+        scale(gradient, 1 + 1e-4 * random->normal());
+      if (nature == kOwnGenerator && random->chance(chance * 0.9)) scale(gradient, -1);
+      if (nature == kOtherDropout) scale(gradient.subspan(10 * kind, 10), 0);
+      if (nature == kOverflowsOfScaler && (step < 2 || (step < 9 && kind == 1))) gradient[0] = kNaN;
+    };
+    training.after_step = [=](Run&, uint64_t, float& weight) {
+      if (nature <= kUndeclaredRounding && kind == 1) weight *= 1 + 1e-6F;
+    };
+  };
+  return hardware;
+}
+
+bool is_accused(const Process& process) {
+  return process.error && (is_exclusion(*process.error) || process.error == ErrorCode::disputed);
+}
+
+TEST(Audits, No_healthy_machine_is_accused_whatever_fails) {
+  const Seeds all_seeds = seeds(300, 5'000);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, {}, healthy_hardware(seed));
+    ASSERT_EQ(job.run({}, tally), "") << replay_hint;
+    ASSERT_TRUE(std::ranges::none_of(job.processes(), is_accused)) << replay_hint;
+  }
+  if (all_seeds.size() < 100) return;
+  EXPECT_GT(tally.finished, all_seeds.size() * 95 / 100);
+  EXPECT_GT(tally.joins, all_seeds.size() / 2);
+}
+
+TEST(Audits, The_oracle_sees_the_accusation_of_a_machine_that_hides_its_device) {
+  Tally tally;
+  bool is_caught = false;
+  for (uint64_t seed = kOtherDropout; seed < 20 * kNatures && !is_caught; seed += kNatures) {
+    FaultyJob job(seed, Sabotage::none, false, {}, healthy_hardware(seed, true));
+    job.run({}, tally);
+    is_caught = std::ranges::any_of(job.processes(), is_accused);
+  }
+  EXPECT_TRUE(is_caught);
+}
+
+// ---- One faulty machine
+
+enum Defect : uint64_t {
+  kNotFinite,
+  kNotFiniteUnderScaler,
+  kHugeInOneStep,
+  kWrongGradient,  // this and the following ones may reach the model
+  kLastBitOfGradient,
+  kOftenWrongGradient,
+  kWrongWeight,
+  kLastBitOfWeight,
+  kWeightNotFinite,
+  kDefects
+};
+
+struct Faulty {
+  Hardware hardware;
+  Defect defect;
+  uint64_t machine = 0;
+  uint64_t first_step = 0;  // the number of steps that it gets right
+
+  bool has(const Process& process) const { return hardware.machines[process.id.value] == machine; }
+};
+
+Faulty faulty_hardware(uint64_t seed, uint32_t least_machines) {
+  const auto random = std::make_shared<Random>(mix(seed, 2));
+  const auto defect = static_cast<Defect>(seed % kDefects);
+  // Weights are also spoilt in the very last step. A last bit counts only after an exact agreement.
+  const uint64_t first = defect == kLastBitOfWeight ? 7
+                         : defect >= kWrongWeight   ? 1 + random->below(13)
+                                                    : 1 + random->below(5);
+  Faulty faulty{draw_machines(*random, least_machines), defect, random->below(2), first};
+  faulty.hardware.adapt = [=, machine = faulty.machine, machines = faulty.hardware.machines](
+                              NodeId node, Training& training) {
+    training.has_loss_scaler = defect == kNotFiniteUnderScaler;
+    if (machines[node.value] != machine) return;
+    training.after_gradient = [=, last = uint64_t{0}](uint64_t step,
+                                                      std::span<float> gradient) mutable {
+      if (step < first) return;
+      // A fault that comes and goes could pass all audits, so this one begins each step.
+      const bool strikes = std::exchange(last, step) != step || random->chance(0.4);
+      if (defect <= kNotFiniteUnderScaler) gradient[0] = kNaN;
+      if (defect == kHugeInOneStep && step == first) gradient[0] = 1e30F;
+      if (defect == kWrongGradient || (defect == kOftenWrongGradient && strikes))
+        scale(gradient, 1.5);
+      if (defect == kLastBitOfGradient) gradient[0] = std::nextafter(gradient[0], 0.0F);
+    };
+    training.after_step = [=](Run&, uint64_t steps, float& weight) {
+      if (steps != first + 1) return;
+      if (defect == kWrongWeight) weight += 100;
+      if (defect == kLastBitOfWeight) weight = std::nextafter(weight, 100.0F);
+      if (defect == kWeightNotFinite) weight = kNaN;
+    };
+  };
+  return faulty;
+}
+
+// Describes the first violation in a job without crashes, or returns an empty string.
+std::string judge_job(uint64_t seed, Faulty faulty, bool verbose, uint64_t& convictions) {
+  static const Observations expected = train_alone({});
+  faulty.hardware.has_crashes = false;
+  FaultyJob job(seed, Sabotage::none, verbose, {}, faulty.hardware);
+  Tally tally;
+  if (auto wrong = job.run({}, tally); !wrong.empty()) return wrong;
+  if (tally.finished == 0) return "the job has not finished";
+  for (const Conviction& conviction : job.convictions_in_summary()) {
+    if (faulty.hardware.machines[conviction.node] != faulty.machine)
+      return "a healthy machine is convicted";
+    if (conviction.last_good_step > faulty.first_step) return "a bad step is called good";
+    ++convictions;
+  }
+  const bool may_harm = faulty.defect >= kWrongGradient && !job.convictions_in_summary().empty();
+  for (const Process& process : job.processes()) {
+    if (process.error && (process.error != ErrorCode::faulty || !faulty.has(process)))
+      return "a healthy machine has failed";
+    if (process.error || may_harm) continue;
+    if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
+  }
+  return "";
+}
+
+TEST(Audits, A_faulty_machine_is_named_or_leaves_no_trace_wherever_it_is_and_however_large) {
+  const Seeds all_seeds = seeds(180, 2'700);
+  uint64_t convictions = 0;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    ASSERT_EQ(judge_job(seed, faulty_hardware(seed, 3), all_seeds.size() == 1, convictions), "")
+        << replay_hint;
+  }
+  EXPECT_GE(convictions, all_seeds.size() * 7 / 10);
+}
+
+TEST(Audits, The_oracle_catches_each_harmful_defect_in_a_job_that_only_warns) {
+  for (uint64_t defect = kWrongGradient; defect < kDefects; ++defect) {
+    bool is_caught = false;
+    uint64_t convictions = 0;
+    for (uint64_t seed = defect; seed < 10 * kDefects && !is_caught; seed += kDefects) {
+      Faulty faulty = faulty_hardware(seed, 3);
+      faulty.hardware.settings = {"cluster.on_mismatch=warn"};
+      is_caught = judge_job(seed, faulty, false, convictions).ends_with("from training alone");
+    }
+    EXPECT_TRUE(is_caught) << defect;
+    EXPECT_EQ(convictions, 0u);
+  }
+}
+
+TEST(Audits, No_healthy_machine_is_convicted_beside_a_faulty_one_whatever_fails) {
+  const Seeds all_seeds = seeds(180, 2'700);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    const Faulty faulty = faulty_hardware(seed, 2);
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, {}, faulty.hardware);
+    const std::string wrong = job.run({}, tally);
+    // The faulty machine may be the only one left, or have a single opponent.
+    const auto has_ended_job = [](const Process& process) {
+      return process.error == ErrorCode::disputed || process.error == ErrorCode::diverged;
+    };
+    if (std::ranges::none_of(job.processes(), has_ended_job)) ASSERT_EQ(wrong, "") << replay_hint;
+    for (const Conviction& conviction : job.convictions_in_summary())
+      ASSERT_EQ(faulty.hardware.machines[conviction.node], faulty.machine) << replay_hint;
+  }
+  EXPECT_GE(tally.finished, all_seeds.size() / 2);
+}
+
+TEST(Audits, Two_machines_that_disagree_stop_whichever_leads_and_has_more_nodes) {
+  for (uint64_t seed = 0; seed < 10 * kDefects; ++seed) {
+    Faulty faulty = faulty_hardware(seed, 2);
+    if (faulty.defect != kWrongGradient && faulty.defect != kWrongWeight) continue;
+    if (std::ranges::max(faulty.hardware.machines) > 1) continue;
+    faulty.hardware.has_crashes = false;
+    FaultyJob job(seed, Sabotage::none, false, {}, faulty.hardware);
+    Tally tally;
+    job.run({}, tally);
+    for (const Process& process : job.processes())
+      EXPECT_EQ(process.error, ErrorCode::disputed) << seed;
+  }
+}
+
+// ---- The cost
+
+struct Cost {
+  double seconds = 0;
+  uint64_t audits = 0, hashes = 0;
+};
+
+Cost cost_of(int nodes, uint32_t check_every) {
+  Cost cost;
+  const Config config{.nodes = nodes,
+                      .writes_files = false,
+                      .output = {.quiet = true},
+                      .simulation = {.ns_per_example = 1e7}};
+  simulate(config, [&](Run& run) {
+    const float gradient = 1;
+    ExactSteps exact =
+        run.exact_steps({.tensors = {{"weight", 1}},
+                         .save = [] { return std::vector<std::span<const std::byte>>(); },
+                         .load = [](auto) {},
+                         .hash = [&] { return ++cost.hashes, uint64_t{1}; },
+                         .check_every = check_every});
+    for ([[maybe_unused]] const uint64_t step : exact.steps(320)) {
+      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(32)) {
+        cost.audits += exact.is_audit();
+        exact.contribute({.tensors = {{&gradient, 1}}, .examples = 1});
+      }
+    }
+    cost.seconds = run.now();
+    run.finish();
+  });
+  return cost;
+}
+
+TEST(Audits, They_cost_four_nodes_less_than_a_hundredth_of_their_time_and_a_lone_one_nothing) {
+  const Cost with = cost_of(4, 32), without = cost_of(4, 1'000), alone = cost_of(1, 32);
+  std::printf("  %.2f %% more time\n", 100 * (with.seconds / without.seconds - 1));
+  EXPECT_EQ(with.audits, 4 * 10u);
+  EXPECT_LT(with.seconds, 1.01 * without.seconds);
+  EXPECT_EQ(alone.audits + alone.hashes, 0u);
+}
+
+}  // namespace
+}  // namespace hemiola::test
