@@ -197,6 +197,7 @@ class ReplayedWorker {
         run_.exact_steps({.tensors = {{"model", values_.size()}},
                           .save = [] { return std::vector<std::span<const std::byte>>(); },
                           .load = [](std::span<const std::byte>) {},
+                          .check_every = UINT32_MAX,  // one check would distort so short a run
                           .precision = precision,
                           .averaged = {.values = values_}});
     const auto take_batches = [&](uint64_t count) {

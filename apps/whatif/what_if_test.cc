@@ -66,8 +66,9 @@ TEST(WhatIf, Every_scheme_is_predicted_for_short_epochs_of_a_replica) {
 
 TEST(WhatIf, Predictions_for_short_and_long_epochs_are_accurate_only_if_their_ends_are_replayed) {
   // Sending the model takes as long as several batches, which diloco hides except at the end of an
-  // epoch. The longer epochs are too long to be simulated as a whole.
-  for (const auto& [batches, bytes_per_second] : {std::pair(10U, 5e6), std::pair(185U, 2.6e5)}) {
+  // epoch. The longer epochs are too long to be simulated as a whole. At a rate with which an
+  // exchange only just fits into a round, the truth itself would depend on chance.
+  for (const auto& [batches, bytes_per_second] : {std::pair(10U, 5e6), std::pair(185U, 2.4e5)}) {
     const auto program = micro_batch_program({.batches = batches, .epochs = 3});
     record::RunRecord run = simulate_and_record({.nodes = 2}, program);
     Question question = kOtherMachines;

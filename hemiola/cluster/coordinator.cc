@@ -119,7 +119,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (!ready.needs_leaving_nodes) need_leavers_.erase(from);
   if (phase_ == Phase::running || !ready_.emplace(from, ready.data).second) return;
   if (ready.needs_leaving_nodes) need_leavers_.insert(from);
-  if (refuse_different_members(from, now, out)) return;
+  refuse_different_members(from, now, out);
+  if (is_ending() || !ready_.contains(from)) return;
   work_.on_ready(ready);
   if (ready_.size() < membership_.participants()) return;
   if (membership_.begun && work_.log().history().empty()) {
@@ -181,23 +182,21 @@ void Coordinator::on_other_data(NodeId node, const std::string& error, Instant n
   end(Result::failed, error, now, out);
 }
 
-bool Coordinator::refuse_different_members(NodeId last_ready, Instant now, Outbox& out) {
-  for (const auto& [node, data] : ready_) {
-    if (last_ready != node && last_ready != options_.self) continue;
-    const Member& member = membership_.participant(*membership_.position_of(node));
-    const std::string why = difference_of(member, data, out);
+void Coordinator::refuse_different_members(NodeId last_ready, Instant now, Outbox& out) {
+  for (size_t i = 0; i < membership_.participants() && !is_ending(); ++i) {
+    const Member member = membership_.participant(i);
+    if (!ready_.contains(member.node) || (last_ready != member.node && last_ready != options_.self))
+      continue;
+    const std::string why = difference_of(member, ready_.at(member.node), out);
     if (why.empty()) continue;
     // If the first processes of one machine differ, the program is to blame.
-    if (!membership_.begun && member.domain.machine == options_.domain.machine) {
-      end(Result::failed, why, now, out);
-    } else {
-      out.send(node, Kind::end,
-               End{false, member.instance, why, false, ErrorCode::differs}.encode());
-      remove(node, why, now, out, Result::failed, ErrorCode::differs);
-    }
-    return true;
+    if (!membership_.begun && member.domain.machine == options_.domain.machine)
+      return end(Result::failed, why, now, out, ErrorCode::disputed);
+    ready_.erase(member.node);  // so work does not start under this membership
+    out.send(member.node, Kind::end,
+             End{false, member.instance, why, false, ErrorCode::differs}.encode());
+    remove(member.node, why, now, out, Result::failed, ErrorCode::differs);
   }
-  return false;
 }
 
 std::string Coordinator::difference_of(const Member& member, const DataFingerprint& data,
@@ -206,8 +205,8 @@ std::string Coordinator::difference_of(const Member& member, const DataFingerpri
   if (own == ready_.end()) return "";
   if (const Fingerprint* other = first_difference(data.fingerprints, own->second.fingerprints)) {
     const Member self{options_.self, options_.address};
-    std::string text = difference_text(*other, member.description(), self.description());
-    if (!options_.warns_of_mismatch) return text;
+    const std::string text = difference_text(*other, member.description(), self.description());
+    if (!options_.warns_of_mismatch) return text + kHowToTolerate;
     if (warned_of_.insert(member.instance).second) out.log(Level::warning, text);
   }
   return judge_data(member.node, data, options_.self, own->second);

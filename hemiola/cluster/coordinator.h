@@ -121,8 +121,8 @@ class Coordinator {
   // Messages, and the start and end of work: coordinator.cc.
   // on_member_message() returns false if the message is invalid.
   bool on_member_message(const Envelope& message, Instant now, Outbox& out);
-  // Compares those that are ready with this node. Returns whether one differs.
-  bool refuse_different_members(NodeId last_ready, Instant now, Outbox& out);
+  // Compares those that are ready with this node, and removes those that differ.
+  void refuse_different_members(NodeId last_ready, Instant now, Outbox& out);
   // Empty unless that process must be refused. It takes this node's Ready to know.
   std::string difference_of(const Member& member, const DataFingerprint& data, Outbox& out);
   void on_other_data(NodeId node, const std::string& error, Instant now, Outbox& out);

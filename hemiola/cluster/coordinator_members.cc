@@ -38,9 +38,11 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
     return out.send(from, Kind::end,
                     End{false, join.instance, *why, false, ErrorCode::invalid_input}.encode());
   }
-  if (const std::string text = difference_of(join.as_member(), join.data, out); !text.empty())
+  if (const std::string text = difference_of(join.as_member(), join.data, out); !text.empty()) {
+    out.log(Level::info, "refused: " + text);  // the launcher reports it
     return out.send(from, Kind::end,
                     End{false, join.instance, text, false, ErrorCode::differs}.encode());
+  }
   const bool is_new = planner_.add_joining(from, join);
   const std::string arrival =
       name_of(from) + " has connected with " + number_of(join.workers, "worker");

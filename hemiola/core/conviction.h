@@ -13,6 +13,8 @@ struct Conviction {
   std::string machine;
   uint32_t node = 0;
   uint64_t last_good_step = 0;  // its work in later steps may have harmed the model
+
+  bool operator==(const Conviction&) const = default;
 };
 
 struct Convictions {

@@ -30,7 +30,7 @@ const char* likely_cause(Fingerprint::Kind kind) {
       break;
   }
   return "look for a split or shuffle without a seed, such as random_split(), an old copy of the "
-         "data, an unsorted list of files, or a split by rank";
+         "data, the order of files or of a set, or a split by rank";
 }
 
 }  // namespace

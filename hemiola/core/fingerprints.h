@@ -22,4 +22,6 @@ const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints&
 std::string difference_text(const Fingerprint& own, const std::string& who,
                             const std::string& other);
 
+inline constexpr const char* kHowToTolerate = " (if it is harmless, set cluster.on_mismatch=warn)";
+
 }  // namespace hemiola

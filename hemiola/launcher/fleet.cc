@@ -27,6 +27,11 @@ SavedAttempt attempt_to_inherit(const LauncherFiles& files, const std::string& c
   return own.id != 0 || copy.empty() ? own : attempt_of_copy(copy);
 }
 
+// An agent's id changes with each start, and clones of one image have the same name.
+std::string lasting_name_of(const Status& machine) {
+  return machine.name + " at " + net::Address::parse(machine.address).host;
+}
+
 // The host is empty if there is only a port.
 net::Address parse_listen(const std::string& text) try {
   if (text.find(':') != text.npos) return net::Address::parse("tcp:" + text);
@@ -289,8 +294,8 @@ void Fleet::wait(std::vector<pollfd> fds) {
 }
 
 void Fleet::send_dismissals() {
-  for (const std::string& name : roster_.take_faulty()) {
-    if (files_) files_->add_faulty(name);
+  for (const Status& status : roster_.take_faulty()) {
+    if (files_) files_->add_faulty(lasting_name_of(status));
   }
   for (const auto& [machine, dismissal] : roster_.take_dismissals()) {
     Connection* connection = connection_of(machine);
@@ -475,12 +480,13 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
       notice(status.name + " has connected");
   }
   from.machine = status.machine;
-  const bool is_faulty = files_ && !roster_.has(status.machine) && files_->is_faulty(status.name);
+  const bool is_faulty =
+      files_ && !roster_.has(status.machine) && files_->is_faulty(lasting_name_of(status));
   roster_.on_status(status, from.id, std::move(addresses), host, now);
   if (is_faulty) {
     roster_.refuse(
         status.machine,
-        "it has computed wrongly in this run; when it is repaired, delete its name from " +
+        "it has computed wrongly in this run; when it is repaired, delete its line from " +
             files_->faulty_file());
   }
   has_news_ = true;

@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "hemiola/agent/node_process.h"
 #include "hemiola/launcher/job_policy.h"
@@ -525,9 +526,20 @@ void Roster::set_aside(const Process& p, const std::string& problem) {
   retired_.insert(slot);
   removed_nodes_.push_back(p.state.node);
   places_.erase(p.state.node);
-  if (nodes_on(slot.machine) > 0) return notices_.push_back(problem);
-  if (p.state.reported(ErrorCode::faulty)) faulty_.push_back(status_of(slot.machine).name);
+  const bool is_faulty = p.state.reported(ErrorCode::faulty) &&
+                         std::ranges::any_of(std::views::keys(machines_), [&](MachineId other) {
+                           return other != slot.machine && runs_member(other);
+                         });
+  if (nodes_on(slot.machine) > 0 && !is_faulty) return notices_.push_back(problem);
+  const Status status = status_of(slot.machine);
+  if (is_faulty) faulty_.push_back(status);
   refuse(slot.machine, problem);
+  if (p.state.reported(ErrorCode::differs) && different_.insert(status.name).second &&
+      different_.size() > 1) {
+    notices_.push_back(fmt::format(
+        "warning: {} all differ from the job, so the machine that began it may be the wrong one",
+        fmt::join(different_, ", ")));
+  }
 }
 
 // A failure ends the attempt before the other machines have had their time.

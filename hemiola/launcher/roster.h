@@ -11,7 +11,8 @@
 //    either, or if they have not acted within the silence limit.
 //  - A slot whose processes soon fail three times in the same way is set aside, unless the same
 //    happens wherever the job is running. One whose process differs or is convicted is set aside
-//    at once. A machine without other slots is then refused.
+//    at once. A machine without other slots is then refused, as is a convicted one if the job runs
+//    elsewhere too.
 #pragma once
 
 #include <map>
@@ -53,8 +54,8 @@ class Roster {
   std::vector<Orders::Process> process_orders_for(MachineId machine) const;  // a part of those
   Role role_of(MachineId machine) const;
   std::vector<std::string> take_notices() { return std::exchange(notices_, {}); }
-  // The names of the machines that were refused because they compute wrongly.
-  std::vector<std::string> take_faulty() { return std::exchange(faulty_, {}); }
+  // The machines that were refused because they compute wrongly.
+  std::vector<Status> take_faulty() { return std::exchange(faulty_, {}); }
   // Of the machines that have left, or were refused. They are no longer in the roster.
   std::map<MachineId, Dismissal> take_dismissals() { return std::exchange(dismissals_, {}); }
 
@@ -158,7 +159,9 @@ class Roster {
   bool has_waited_ = false;                // that has been so for the silence limit
   Instant recovers_since_, recovered_at_;  // from the latest series of outages
   std::map<MachineId, Machine> machines_;
-  std::vector<std::string> notices_, faulty_;
+  std::vector<std::string> notices_;
+  std::vector<Status> faulty_;
+  std::set<std::string> different_;  // the machines that were refused for that, by name
   std::map<MachineId, Dismissal> dismissals_;
 
   uint64_t attempt_ = 0;

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "hemiola/steps/messages.h"
@@ -38,6 +40,20 @@ bool Audit::contradict(NodeId a, NodeId b) const {
   return are_far(a, b) || (are_repeatable && are_proven_alike(of_a, of_b));
 }
 
+// Nodes that round differently say nothing about whether a class is repeatable.
+std::set<NodeId> Audit::parties_of_repeatable_classes() const {
+  std::map<uint64_t, std::set<NodeId>> classes;
+  for (const NodeId node : parties_) classes[latest_.at(node).rounding].insert(node);
+  std::set<NodeId> found;
+  for (const auto& [rounding, nodes] : classes) {
+    std::set<NodeId> unrepeatable;
+    std::ranges::set_intersection(nodes, unrepeatable_,
+                                  std::inserter(unrepeatable, unrepeatable.end()));
+    if (jury_.votes_of(unrepeatable, nodes) < 2) found.insert(nodes.begin(), nodes.end());
+  }
+  return found;
+}
+
 void Audit::end_round(Outbox& out) {
   const auto contradict = std::bind_front(&Audit::contradict, this);
   if (is_in_first_round()) {
@@ -47,15 +63,7 @@ void Audit::end_round(Outbox& out) {
     if (is_open_) ask(parties_, out);
     return;
   }
-  // Nodes that round differently say nothing about whether these are repeatable.
-  std::map<uint64_t, std::set<NodeId>> unrepeatable;
-  for (const NodeId node : unrepeatable_) unrepeatable[latest_.at(node).rounding].insert(node);
-  const auto is_judged = [&](NodeId node) {
-    return parties_.contains(node) &&
-           jury_.votes_of(unrepeatable[latest_.at(node).rounding], parties_) < 2;
-  };
-  std::set<NodeId> judged;
-  std::ranges::copy_if(parties_, std::inserter(judged, judged.end()), is_judged);
+  const std::set<NodeId> judged = parties_of_repeatable_classes();
   const auto verdict = jury_.vote(
       latest_,
       [&](NodeId a, NodeId b) {
@@ -73,7 +81,8 @@ void Audit::end_round(Outbox& out) {
   const bool may_recur = calm_rounds_ < kRoundsToAcquit &&
                          jury_.votes_of(erratic_, parties_) == 1 &&
                          judged.contains(*erratic_.begin());
-  verdict || may_recur ? ask(parties_, out) : close_without_verdict(out);
+  if (verdict || may_recur) return ask(parties_, out);
+  close_without_verdict(out);
 }
 
 void Audit::close_without_verdict(Outbox& out) {
@@ -99,9 +108,9 @@ void Audit::close_without_verdict(Outbox& out) {
   if (!guess) return;
   for (const NodeId node : guess->losers) {
     jury_.warn_of(node,
-                  fmt::format("the gradient of {} in step {} is far from that of {}; unless their "
-                              "devices draw different random numbers, as for dropout, one of them "
-                              "has other data or computes wrongly",
+                  fmt::format("the gradient of {} in step {} is far from that of {}; unless they "
+                              "draw different random numbers, as for dropout on different devices, "
+                              "one of them has other data or computes wrongly",
                               jury_.name_of(node), step_ + 1, jury_.name_of(guess->winner)),
                   out);
   }

@@ -34,6 +34,7 @@ class Audit {
 
  private:
   void ask(const std::set<NodeId>& nodes, Outbox& out);
+  std::set<NodeId> parties_of_repeatable_classes() const;
   void end_round(Outbox& out);
   bool contradict(NodeId a, NodeId b) const;
   bool are_far(NodeId a, NodeId b) const { return are_far_apart(latest_.at(a), latest_.at(b)); }

@@ -12,8 +12,9 @@ namespace hemiola::steps {
 namespace {
 
 constexpr const char* kCauses =
-    "look for faulty hardware, other data or libraries, and state that the script has not "
-    "registered or changes on one node only";
+    "the cause is faulty hardware, other libraries, or a value that each node keeps for itself, "
+    "such as a counter of steps, a sum of losses or a random generator (use the step's number and "
+    "loss, state() and the global generators, or set cluster.on_mismatch=warn)";
 
 }  // namespace
 
@@ -70,6 +71,8 @@ std::optional<Verdict> Jury::vote(const Opinions& opinions, const Contradict& co
     const bool is_tie = rank(party) == rank(verdict.winner);
     verdict.kind = std::max(verdict.kind, is_tie ? Verdict::Kind::tie : Verdict::Kind::refusal);
   }
+  if (verdict.kind == Verdict::Kind::tie)
+    std::erase_if(verdict.losers, [&](NodeId loser) { return rank(loser) < rank(verdict.winner); });
   return verdict;
 }
 
@@ -85,17 +88,17 @@ bool Jury::announce(const Verdict& verdict, const Opinions& opinions, const std:
     const std::string difference = fmt::format("{} differs from {} in its {}", name_of(loser),
                                                name_of(verdict.winner), subject);
     if (only_warns_) {
-      warn_of(loser, fmt::format("{}; {}", difference, kCauses), out);
+      warn_of(loser, difference, out);
     } else if (verdict.kind == Verdict::Kind::tie) {
       const std::string why = fmt::format(
           "{}, and no other machine can say which is right, so the job stops without saving; they "
-          "last agreed after {} steps; {}, and then resume from the last checkpoint",
+          "last agreed after {} steps; {}",
           difference, good, kCauses);
       send_to_all(Kind::steps_failed, encode(StepsFailed{why, ErrorCode::disputed}));
       return true;
     } else if (verdict.kind == Verdict::Kind::refusal) {
       failures.insert({loser,
-                       {fmt::format("{}, and is refused because it came later; on both, {}",
+                       {fmt::format("{}, and is refused because it came later; on either, {}",
                                     difference, kCauses),
                         ErrorCode::differs}});
     } else {

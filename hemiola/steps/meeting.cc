@@ -6,6 +6,8 @@
 #include <map>
 #include <utility>
 
+#include "hemiola/core/random.h"
+
 namespace hemiola::steps {
 namespace {
 
@@ -42,8 +44,11 @@ std::optional<Meeting::Mismatch> Meeting::on_arrival(NodeId node, const Arrival&
     position_ = arrival;
     most_senior_ = node;
   }
-  if (arrival.model) models_[node] = *arrival.model;
-  wants_repair_ = wants_repair_ || arrival.wants_repair;
+  if (arrival.model) {
+    models_[node] = *arrival.model;
+    hashes_of_rest_[node] = arrival.hash_of_rest;
+  }
+  repair_ = std::max(repair_, arrival.repair);
   wants_pause_ = wants_pause_ || arrival.wants_pause;
   waiting_.push_back(node);
   return {};
@@ -60,27 +65,31 @@ void Meeting::request_transfer(NodeId donor, Outbox& out) {
            encode(SendState{++transfers_, {need_state_.begin(), need_state_.end()}}));
 }
 
+uint64_t Meeting::hash_of(NodeId node) const {
+  return mix(models_.at(node).hash, hashes_of_rest_.at(node));
+}
+
 // A tie goes to the node with the lowest rank. Before the first step that node always wins, because
 // it may be the only one that has loaded pretrained weights.
 NodeId Meeting::elect_model() const {
   if (position_->steps_done == 0) return models_.begin()->first;
   std::set<NodeId> all;
   std::map<uint64_t, std::set<NodeId>> holders;
-  for (const auto& [node, model] : models_) all.insert(node), holders[model.hash].insert(node);
-  return std::ranges::max(
-      all, {}, [&](NodeId node) { return jury_.votes_of(holders[models_.at(node).hash], all); });
+  for (const auto& [node, model] : models_) all.insert(node), holders[hash_of(node)].insert(node);
+  return std::ranges::max(all, {},
+                          [&](NodeId node) { return jury_.votes_of(holders[hash_of(node)], all); });
 }
 
 void Meeting::compare_models(Outbox& out) {
   const auto is_like_first = [&](const auto& entry) {
-    return entry.second.hash == models_.begin()->second.hash;
+    return hash_of(entry.first) == hash_of(models_.begin()->first);
   };
   if (std::ranges::all_of(models_, is_like_first)) return;
   const uint64_t steps = position_->steps_done;
   const auto verdict = jury_.vote(models_, [&](NodeId a, NodeId b) {
     const Opinion &of_a = models_.at(a), &of_b = models_.at(b);
     // Before the first step, models differ simply because their initial values were random.
-    return steps > 0 && of_a.hash != of_b.hash &&
+    return steps > 0 && of_a.hash != of_b.hash && hashes_of_rest_.at(a) == hashes_of_rest_.at(b) &&
            (are_proven_alike(of_a, of_b) || are_far_apart(of_a, of_b));
   });
   has_verdict_ =
@@ -90,18 +99,19 @@ void Meeting::compare_models(Outbox& out) {
   const NodeId donor = verdict ? verdict->winner : elect_model();
   std::set<NodeId> others;
   for (const auto& [node, model] : models_) {
-    if (model.hash != models_.at(donor).hash) others.insert(node);
+    if (hash_of(node) != hash_of(donor)) others.insert(node);
   }
   if (steps > 0 && !verdict && !std::exchange(has_warned_of_drift_, true)) {
     out.log(Level::warning,
-            fmt::format("after {} steps the model of {} has drifted from that of {} and will be "
-                        "replaced by it, so this run is not bitwise reproducible; either the "
-                        "script has unregistered state, such as its own counter of steps or "
-                        "micro-batches (use the step's number, or state()), or the machines' "
+            fmt::format("after {} steps the model of {} differs from that of {}, which the job "
+                        "prefers, so this run is not bitwise reproducible; either the script has "
+                        "unregistered state, such as its own counter of steps or sum of losses "
+                        "(use the step's number and loss, or state()), or the machines' "
                         "processors or libraries round differently",
                         steps, jury_.name_of(*others.begin()), jury_.name_of(donor)));
   }
-  if (!wants_repair_) return;
+  if (repair_ == Repair::of_leader) std::erase_if(others, [](NodeId n) { return n != kLeader; });
+  if (repair_ == Repair::none || others.empty()) return;
   need_state_ = std::move(others);
   request_transfer(donor, out);
 }
@@ -129,7 +139,8 @@ void Meeting::end() {
   position_.reset();
   released_ = 0;
   models_.clear();
-  has_compared_ = wants_pause_ = wants_repair_ = false;
+  repair_ = Repair::none;
+  has_compared_ = wants_pause_ = false;
 }
 
 }  // namespace hemiola::steps

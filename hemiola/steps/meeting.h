@@ -7,8 +7,9 @@
 //   before all have arrived, so nothing that it has computed in this step counts.
 // - A process without a model receives the state of the first program to arrive, and loads it when
 //   it reaches the same position. The job cannot get past that position without it.
-// - If the programs announce hashes of their models, the jury decides between those that are far
-//   apart, or that differ although their nodes are proven to round alike. Any other difference is
+// - If the programs announce hashes of their models, the jury decides between weights that are far
+//   apart, or that differ although their nodes are proven to round alike. If the rest of the state
+//   differs too, such as the learning rate, the program is to blame. Any other difference is
 //   repaired: all nodes get the model that most machines have, or before the first step that of the
 //   first node.
 //
@@ -56,6 +57,7 @@ class Meeting {
   void end();
 
  private:
+  uint64_t hash_of(NodeId node) const;  // of its whole state
   NodeId elect_model() const;
   void compare_models(Outbox& out);
   void request_transfer(NodeId donor, Outbox& out);
@@ -71,10 +73,12 @@ class Meeting {
   std::optional<Arrival> position_;
   NodeId most_senior_;
   Opinions models_;
+  std::map<NodeId, uint64_t> hashes_of_rest_;
+  Repair repair_ = Repair::none;
   std::vector<NodeId> waiting_;  // they have arrived, and may not proceed yet
   size_t released_ = 0;
   bool has_compared_ = false;
-  bool wants_pause_ = false, wants_repair_ = false;
+  bool wants_pause_ = false;
 };
 
 }  // namespace hemiola::steps

@@ -47,12 +47,13 @@ void Arrival::write(Writer& out) const {
   out.put(operations_done).put(steps_done).put(micro_batches);
   out.put(model.has_value());
   if (model) model->write(out);
-  out.put(wants_repair).put(wants_pause).put_text(loop);
+  out.put(hash_of_rest).put(repair).put(wants_pause).put_text(loop);
 }
 Arrival Arrival::read(Reader& in) {
   Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
   if (in.get<bool>()) arrival.model = Opinion::read(in);
-  arrival.wants_repair = in.get<bool>();
+  arrival.hash_of_rest = in.get<uint64_t>();
+  arrival.repair = in.get<Repair>();
   arrival.wants_pause = in.get<bool>();
   arrival.loop = in.get_text();
   return arrival;

@@ -73,6 +73,10 @@ struct StepStatus {
   static StepStatus read(Reader& in);
 };
 
+// Whose model is replaced if it has drifted from that of most machines. The leader's is the one
+// that is saved.
+enum class Repair : uint8_t { none, of_leader, of_all };
+
 // Kind::arrival, node -> leader: the node's program has reached a step or a collective operation.
 struct Arrival {
   // The next three members are the position in the program, which must be equal on all nodes.
@@ -80,9 +84,10 @@ struct Arrival {
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
-  std::optional<Opinion> model = {};  // if the nodes check here that their models agree
-  bool wants_repair = false;          // of a difference in rounding
-  bool wants_pause = false;           // asks the leader to set StepOutcome::pause
+  std::optional<Opinion> model = {};  // of its weights, if the nodes compare their models here
+  uint64_t hash_of_rest = 0;          // of the state
+  Repair repair = Repair::none;
+  bool wants_pause = false;  // asks the leader to set StepOutcome::pause
   // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.
   std::string loop = {};
 

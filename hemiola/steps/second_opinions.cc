@@ -24,7 +24,8 @@ bool SecondOpinions::Doubt::is_shared_by(const AuditAnswer& answer) const {
 bool SecondOpinions::confirm(const OpenStep& open, const std::map<uint32_t, SentReport>& reports,
                              const MicroBatchScheduler& speeds, Outbox& out) {
   if (jury_.nodes() == 1) return true;
-  if (doubt_) return doubt_->is_dispelled && (doubt_.reset(), true);
+  if (doubt_ && !doubt_->is_dispelled) return false;
+  if (std::exchange(doubt_, std::nullopt)) return true;
   Doubt worst;
   int most = 0;
   for (const SentReport& report : std::views::values(reports)) {
@@ -51,7 +52,11 @@ std::optional<NodeId> SecondOpinions::witness_for(NodeId sender,
   for (NodeId node{0}; node.value < jury_.nodes(); ++node.value) {
     if (node != sender && !is_suspect(node)) others.push_back(node);
   }
-  if (others.empty()) return std::nullopt;
+  // A suspect on another machine has had a bad value too, so it is the witness that is alone.
+  const auto confirms = [&](NodeId suspect) {
+    return jury_.machine_of(suspect) != jury_.machine_of(sender);
+  };
+  if (others.empty() || std::ranges::any_of(suspects_, confirms)) return std::nullopt;
   return std::ranges::min(others, {}, [&](NodeId node) {
     return std::pair(jury_.machine_of(node) == jury_.machine_of(sender),
                      speeds.speed_of(node).seconds());
@@ -76,7 +81,7 @@ void SecondOpinions::judge_sender(const AuditAnswer& again, Outbox& out) {
       fmt::format("gradient in step {}, which is {}", doubt.step + 1,
                   doubt.reported == kNotFinite ? "NaN or infinite" : "far too large");
   const bool recurs = doubt.is_shared_by(again);
-  if (recurs) {
+  if (recurs && doubt.reported == kNotFinite) {  // between finite values only an audit can decide
     Strikes& strikes = strikes_[doubt.sender];
     strikes = {doubt.step - strikes.last_step <= kStepsBetweenStrikes ? strikes.count + 1 : 1,
                doubt.step};

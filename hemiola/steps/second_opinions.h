@@ -1,8 +1,9 @@
 // Keeps a NaN or an overflow out of a step unless another node gets it too. It runs on the leader.
 //
 // If the micro-batch is clean there, the sender discards its whole sum and gets no more work in
-// this step. That leaves the model undamaged, so there is no hurry to convict it: it must also get
-// the bad value a second time, and do so in three steps that are close together.
+// this step. That leaves the model undamaged, so there is no hurry to convict it: the value must
+// be NaN or infinite, and the sender must get it a second time, and do so in three steps that are
+// close together.
 //
 // Under a loss scaler an overflow must count, or the scale would not fall. There it is doubted only
 // between nodes that are proven to round alike.

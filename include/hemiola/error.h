@@ -27,7 +27,7 @@ enum class ErrorCode : uint8_t {
   out_of_memory,  // the model does not fit into the nodes' memory; the job needs more nodes
   differs,        // this node has other code, data or results than the job; the others continue
   faulty,         // the other nodes have found that this one computes wrongly, and continue
-  disputed,       // the results of nodes differ, and no majority says which are right
+  disputed,       // nodes differ in these ways, and no majority says which are right
 };
 inline constexpr ErrorCode kLastErrorCode = ErrorCode::disputed;
 

@@ -98,10 +98,16 @@ struct ExactModel {
   std::function<std::string()> find_non_finite = {};
   uint32_t check_every = 32;  // at most so many steps pass between two calls of these two functions
 
-  // Optional, for telling a faulty worker from one that only rounds differently. The first returns
-  // the Euclidean norm of each trained tensor. The second describes what decides the last bits
-  // besides the processor, such as a library's version, the device and the number of threads.
-  std::function<std::vector<double>()> norms = {};
+  // The rest is for telling a faulty worker from a healthy one, and is optional. If the first is
+  // set, `hash` must leave the trained weights out. Only a difference in those alone is then a
+  // fault.
+  struct Weights {
+    uint64_t hash = 0;
+    std::vector<double> norms;  // Euclidean, of each tensor
+  };
+  std::function<Weights()> weights = {};
+  // Describes what decides the last bits besides the processor, such as a library's version, the
+  // device and the number of threads.
   std::function<std::string()> rounding = {};
   // Whether a gradient that is not finite would be ordinary now, as under a loss scaler.
   std::function<bool()> expects_overflow = {};

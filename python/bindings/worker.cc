@@ -175,7 +175,13 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
   };
   take(model.hash, "hash");
   take(model.find_non_finite, "find_non_finite");
-  take(model.norms, "norms");
+  std::function<std::pair<uint64_t, std::vector<double>>()> weights;
+  take(weights, "weights");
+  if (weights)
+    model.weights = [weights] {
+      auto [hash, norms] = weights();
+      return ExactModel::Weights{hash, std::move(norms)};
+    };
   take(model.rounding, "rounding");
   take(model.expects_overflow, "expects_overflow");
   call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });

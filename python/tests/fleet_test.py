@@ -731,7 +731,8 @@ def test_hosts_outlast_their_connections_a_reboot_and_the_launcher(network):
 
 
 def test_a_machine_that_computes_wrongly_is_named_and_stays_out(network, fleet):
-    good, bad = network.public("good"), network.public("bad")
+    good, bad, twin = network.public("good"), network.public("bad"), network.public("twin")
+    twin.shell("hostname bad")
     fleet.listen()
     of_bad, of_good = fleet.add(bad), fleet.add(good)  # so the faulty machine leads
     (bad.disk / "fault").write_text("nan")
@@ -742,9 +743,13 @@ def test_a_machine_that_computes_wrongly_is_named_and_stays_out(network, fleet):
     fleet.kill_launcher()
     fleet.listen("--resume")
     assert exit_codes(fleet.join(bad)) == [1] and notes("starts") == starts
+    of_twin = fleet.join(twin)
+    fleet.wait_for_training(bad)  # the twin's notes have that name
     [names] = fleet.run.glob("*/faulty")
     names.unlink()
-    fleet.finish(of_good, fleet.add(bad))
+    again = fleet.join(bad)
+    fleet.wait_until(lambda: fleet.events("nodes_changed", nodes=3))
+    fleet.finish(of_good, of_twin, again)
     [verdict] = json.loads((fleet.run / "summary.json").read_text())["faulty"]
     assert verdict["machine"] == "bad"
 

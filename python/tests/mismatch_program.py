@@ -17,13 +17,14 @@ EPOCHS = 5 if "longer" in PLAN else 4
 class Points(torch.utils.data.Dataset):
     def __init__(self):
         self.points = torch.randn(160, 64)
+        self.factor = 1
         self.own = np.random.default_rng()
 
     def __len__(self):
         return len(self.points)
 
     def __getitem__(self, index):
-        point = self.points[index] + 0.01 * torch.randn(64)
+        point = self.points[index] * self.factor + 0.01 * torch.randn(64)
         if "augments" in PLAN and self.own.random() < 0.2:
             point = -point
         return point, int(self.points[index].norm() > 8)
@@ -32,9 +33,12 @@ class Points(torch.utils.data.Dataset):
 torch.manual_seed(1 if "other_data" in PLAN else 0)
 data = Points()
 model = nn.Sequential(nn.Linear(64, 300), nn.GELU(), nn.Linear(300, 2))
+model.register_buffer("calls", torch.zeros(2))
 if "unseeded" in PLAN:
     torch.seed()
     data, _ = torch.utils.data.random_split(data, [128, 32])
+if "other_class" in PLAN and IS_ODD:
+    os.environ["MKL_OF_ANOTHER_MACHINE"] = "1"
 if "other_threads" in PLAN:
     torch.set_num_threads(2 if IS_ODD else 1)
 optimizer = torch.optim.AdamW(model.parameters(), lr=0.01)
@@ -43,8 +47,13 @@ scaler = torch.amp.GradScaler("cpu", init_scale=2**22 if "fp16" in PLAN else 2**
 run = hemiola.torch.join(model, optimizer, [scaler], check_every=4)
 if "late_loader" in PLAN:
     run.barrier()
-loader = run.loader(data, batch_size=32, micro_batch_size=4)
+if "loader_in_epoch" not in PLAN:
+    loader = run.loader(data, batch_size=32, micro_batch_size=4)
 for epoch in run.epochs(EPOCHS):
+    if "resamples" in PLAN:
+        data.factor = data.own.uniform(0.5, 2)
+    if "loader_in_epoch" in PLAN:
+        loader = run.loader(data, batch_size=32, micro_batch_size=4)
     for step in loader:
         for points, labels in step:
             with torch.autocast("cpu", torch.float16, enabled="fp16" in PLAN):
@@ -57,6 +66,10 @@ for epoch in run.epochs(EPOCHS):
                 model[0].weight.grad[0, 0] = torch.nan
         scaler.step(optimizer)
         scaler.update()
+        if "own_buffers" in PLAN and IS_ODD and step.number == 13:
+            model.calls += 1  # as if this node alone had called BatchNorm
+        if "own_rate" in PLAN and IS_ODD and step.number == 12:
+            optimizer.param_groups[0]["lr"] /= 2  # as a scheduler does that sees this node's losses
         if "last_weight" in PLAN and IS_ODD and step.number == 5 * EPOCHS - 1:
             model[2].bias.data[0] *= -1
 run.save("model.safetensors")

@@ -46,7 +46,7 @@ class Examples:
 
 def differ(first, second):
     return any(a.tolerance != math.inf != b.tolerance and (
-        a.hash != b.hash or math.dist(a.values, b.values) > a.tolerance)
+        a.hash != b.hash or math.dist(a.values, b.values) > max(a.tolerance, b.tolerance))
         for a, b in zip(*(fingerprints_of_sample(Examples(f)) for f in (first, second))))
 
 
@@ -61,7 +61,7 @@ def test_the_sample_tells_other_examples_from_harmless_differences():
 
     assert not differ(lambda i: images[i], lambda i: images[i] + (images[i] % 5 == 0))
     assert not differ(lambda i: i / 3, lambda i: i / 3 * (1 + 1e-6))
-    assert not differ(lambda i: f"/data/{i}.png", lambda i: f"/home/me/{i}.png")
+    assert not differ(lambda i: f"/data/{i}.png", lambda i: f"/other/disk/{i}.png")
     assert not differ(*[lambda i: (torch.rand(3), np.random.rand(), random.random())] * 2)
     assert not differ(*[lambda i: (i * (own.random() < 0.2), i)] * 2)
 
@@ -78,6 +78,33 @@ def test_the_sample_leaves_all_generators_as_they_were():
         return data[0]
 
     assert draws(True) == draws(False)
+
+
+def test_the_sample_restores_a_generator_of_a_module_or_a_closure(monkeypatch):
+    own = np.random.default_rng(1)
+    monkeypatch.setitem(globals(), "GENERATOR", np.random.default_rng(1))
+    data = Examples(lambda _: own.random() + globals()["GENERATOR"].random())
+    assert fingerprints_of_sample(data)
+    assert own.random() == globals()["GENERATOR"].random() == np.random.default_rng(1).random()
+
+
+def test_the_sample_opens_no_file_in_the_parent_of_loader_processes():
+    loaded = []
+    data = Examples(lambda index: loaded.append(index) or index)
+    assert fingerprints_of_sample(data, num_workers=1) and not loaded
+
+
+def test_a_stream_that_differs_later_on_the_leader_ends_the_job():
+    job = Job(write_script("""
+        import os, torch, hemiola.torch
+        model = torch.nn.Linear(1, 1)
+        run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+        stream = (torch.tensor([1.0 + (n > 10 and run.id == 0)]) for n in range(100))
+        for step in run.loader(stream, 2, 1):
+            for x in step:
+                model(x).sum().backward()
+    """), nodes=2)
+    assert job.wait() == 1 and job.events("run_failed")[0]["code"] == "disputed"
 
 
 @pytest.mark.parametrize("plan", [["unseeded"], ["unseeded", "late_loader"]])
@@ -124,7 +151,7 @@ def test_a_replacement_with_an_edited_module_is_not_started_again():
     assert job.wait() == 0 and summary()["survived"]["nodes_joined"] == 0
 
 
-@pytest.mark.parametrize("late", [[], ["late_loader"]])
+@pytest.mark.parametrize("late", [[], ["late_loader"], ["loader_in_epoch"]])
 def test_a_resume_may_edit_the_script_but_warns_of_other_examples(late):
     shutil.copy(PROGRAM, "train.py")
     assert train(1, *late, script="train.py").wait() == 0
@@ -148,6 +175,11 @@ def test_a_leader_whose_weight_flips_in_the_last_step_does_not_save_it(solo_mode
     assert [(one["node"], one["last_good_step"]) for one in summary()["faulty"]] == [(0, 16)]
 
 
+def test_a_leader_that_rounds_differently_saves_the_model_of_the_majority(solo_model):
+    assert train(3, "last_weight", "on_leader", "other_class").wait() == 0
+    assert "faulty" not in summary() and Path("model.safetensors").read_bytes() == solo_model
+
+
 def test_two_nodes_that_disagree_stop_and_keep_the_checkpoint_on_which_they_agreed(solo_model):
     job = train(2, "last_weight", options=["checkpoint.every=1 epoch"])
     assert job.wait() == 1 and not Path("model.safetensors").exists()
@@ -157,7 +189,8 @@ def test_two_nodes_that_disagree_stop_and_keep_the_checkpoint_on_which_they_agre
 
 
 @pytest.mark.parametrize("plan", ["augments", "nondeterministic", "other_threads", "fp16",
-                                  "augments fp16", "other_instructions fp16"])
+                                  "augments fp16", "resamples", "own_buffers", "own_rate",
+                                  "other_instructions fp16"])
 def test_two_healthy_nodes_both_finish(plan):
     script = write_script(f"""
         import os, runpy
@@ -166,4 +199,4 @@ def test_two_healthy_nodes_both_finish(plan):
         runpy.run_path({str(PROGRAM)!r})
     """)
     job = train(2, *plan.split(), script=script)
-    assert job.wait() == 0 and "survived" not in summary() and "differs" not in job.output
+    assert job.wait() == 0 and "survived" not in summary() and "undamaged" not in job.output

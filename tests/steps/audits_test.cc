@@ -48,12 +48,12 @@ Hardware healthy_hardware(uint64_t seed, bool hides_devices = false) {
   const auto random = std::make_shared<Random>(mix(seed, 1));
   Hardware hardware = draw_machines(*random, 1);
   const double chance = std::array{0.02, 0.2, 0.5, 0.9, 1.0}[random->below(5)];
-  const bool affects_all = random->chance(0.5);
+  const bool affects_all = random->chance(0.5), has_two_classes = random->chance(0.4);
   hardware.adapt = [=, machines = hardware.machines](NodeId node, Training& training) {
     const uint64_t kind = machines[node.value] % 2;
     const uint64_t nature = seed % kNatures;
     if (nature == kOtherRounding || nature == kOverflowsOfScaler ||
-        (nature == kOtherDropout && !hides_devices))
+        (!hides_devices && (nature == kOtherDropout || has_two_classes)))
       training.rounding = std::to_string(kind);
     training.has_loss_scaler = nature == kOverflowsOfScaler;
     training.after_gradient = [=](uint64_t step, std::span<float> gradient) {
@@ -226,7 +226,24 @@ TEST(Audits, No_healthy_machine_is_convicted_beside_a_faulty_one_whatever_fails)
   EXPECT_GE(tally.finished, all_seeds.size() / 2);
 }
 
+TEST(Audits, A_witness_that_computes_zeros_does_not_get_the_others_convicted) {
+  Hardware hardware{.machines = {0, 1, 2, 3, 4, 5}, .first_nodes = 3, .has_crashes = false};
+  for (uint32_t faulty = 0; faulty < 3; ++faulty) {
+    hardware.adapt = [=](NodeId node, Training& training) {
+      training.rounding = std::to_string(node.value);  // so no audit decides
+      training.after_gradient = [=](uint64_t step, std::span<float> gradient) {
+        if (step > 0) scale(gradient, node.value == faulty ? 0 : 1e8);
+      };
+    };
+    FaultyJob job(faulty, Sabotage::none, false, {}, hardware);
+    Tally tally;
+    EXPECT_EQ(job.run({}, tally), "");
+    EXPECT_TRUE(std::ranges::none_of(job.processes(), is_accused));
+  }
+}
+
 TEST(Audits, Two_machines_that_disagree_stop_whichever_leads_and_has_more_nodes) {
+  int jobs = 0;
   for (uint64_t seed = 0; seed < 10 * kDefects; ++seed) {
     Faulty faulty = faulty_hardware(seed, 2);
     if (faulty.defect != kWrongGradient && faulty.defect != kWrongWeight) continue;
@@ -237,7 +254,9 @@ TEST(Audits, Two_machines_that_disagree_stop_whichever_leads_and_has_more_nodes)
     job.run({}, tally);
     for (const Process& process : job.processes())
       EXPECT_EQ(process.error, ErrorCode::disputed) << seed;
+    ++jobs;
   }
+  EXPECT_GE(jobs, 5);
 }
 
 // ---- The cost
@@ -278,6 +297,8 @@ TEST(Audits, They_cost_four_nodes_less_than_a_hundredth_of_their_time_and_a_lone
   std::printf("  %.2f %% more time\n", 100 * (with.seconds / without.seconds - 1));
   EXPECT_EQ(with.audits, 4 * 10u);
   EXPECT_LT(with.seconds, 1.01 * without.seconds);
+  // With more comparisons, there is an audit for each 100 micro-batches of a node.
+  EXPECT_LE(cost_of(4, 1).audits, 4 + 320 * 32 / 100u);
   EXPECT_EQ(alone.audits + alone.hashes, 0u);
 }
 

@@ -274,6 +274,7 @@ TEST(Standbys, A_long_evaluation_during_a_trial_does_not_cost_a_good_machine) {
   for (const std::string scheme : {"", "gossip", "ssp(3)"}) {
     const bool has_table = scheme == "ssp(3)";
     const FleetJob job{.machines = {kNear, kNewNear},
+                       .noise = 0.02,  // or waiting for the slower evaluation would eat the gain
                        .scheme = scheme,
                        .has_table = has_table,
                        .evaluates_every = scheme.empty() ? 2u : 5u};

@@ -95,9 +95,13 @@ class Trainer {
                 [this](std::span<const std::byte> saved) {
                   std::memcpy(static_cast<void*>(&model_), saved.data(), sizeof(model_));
                 },
+            .hash = [this] { return std::bit_cast<uint32_t>(model_.learning_rate); },
             .find_non_finite = [this] { return std::isfinite(norm()) ? "" : "weights"; },
             .check_every = 4,
-            .norms = [this] { return std::vector{norm()}; },
+            .weights =
+                [this] {
+                  return ExactModel::Weights{hash_bytes(bytes()), {norm()}};
+                },
             .rounding = [this] { return training_.rounding; },
             .expects_overflow = [this] { return training_.has_loss_scaler; },
             .precision = training_.precision,

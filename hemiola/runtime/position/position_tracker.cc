@@ -74,6 +74,15 @@ void PositionTracker::keep_result(const std::string& name, const std::vector<dou
   }
 }
 
+const std::vector<double>* PositionTracker::note(const std::string& name) const {
+  const auto found = here_.before_epochs.find(name);
+  return found == here_.before_epochs.end() ? nullptr : found->second.at(0).get();
+}
+
+void PositionTracker::set_note(const std::string& name, std::vector<double> values) {
+  here_.before_epochs[name] = {std::make_shared<const std::vector<double>>(std::move(values))};
+}
+
 void PositionTracker::note_write() {
   if (!obstacle_.empty()) return;
   obstacle_ =

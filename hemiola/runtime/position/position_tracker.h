@@ -48,6 +48,9 @@ class PositionTracker {
   // Forgets the inner loop that has ended, and keeps its result.
   void close_loop();
   void keep_result(const std::string& name, const std::vector<double>& values);
+  // A value that all later boundaries have, without being on any way. It is null until it is set.
+  const std::vector<double>* note(const std::string& name) const;
+  void set_note(const std::string& name, std::vector<double> values);
   void note_write();
 
   // Null once the process has arrived.

@@ -128,12 +128,11 @@ uint64_t ProgramModel::rounding() const {
 
 // Norms are never further apart than the tensors. The 1 keeps a model that is almost zero from
 // being far from another.
-steps::Opinion ProgramModel::opinion() const {
-  steps::Opinion opinion{.hash = hash(), .rounding = rounding()};
-  if (is_local()) return opinion;
-  if (model_.norms) opinion.sketch = model_.norms();
-  opinion.sketch.push_back(name_of_non_finite().empty() ? 1 : NAN);
-  return opinion;
+ProgramModel::Hashes ProgramModel::hashes() const {
+  auto [weights, sketch] = model_.weights ? model_.weights() : ExactModel::Weights{hash(), {}};
+  sketch.push_back(name_of_non_finite().empty() ? 1 : NAN);
+  if (is_local()) sketch.clear();  // the models are meant to differ
+  return {{weights, std::move(sketch), rounding()}, model_.weights ? hash() : 0};
 }
 
 steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution) const {

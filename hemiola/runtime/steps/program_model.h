@@ -45,8 +45,12 @@ class ProgramModel {
   void set_aside();
   void drop_state_set_aside() { set_aside_.reset(); }
 
-  uint64_t hash() const;
-  steps::Opinion opinion() const;  // without what it takes from earlier comparisons
+  struct Hashes {
+    steps::Opinion weights;  // without what it takes from earlier comparisons
+    uint64_t rest = 0;
+  };
+  Hashes hashes() const;
+  uint64_t hash_of_weights() const { return model_.weights ? model_.weights().hash : hash(); }
   steps::AuditAnswer answer_for(const Contribution& contribution) const;
   std::vector<Conviction> convictions;  // of the whole run
 
@@ -64,6 +68,7 @@ class ProgramModel {
   // What the engine itself can see: a result of the last step, or the averaged values.
   std::string name_of_non_finite_input() const;
   std::string name_of_non_finite() const;
+  uint64_t hash() const;
   uint64_t rounding() const;
 
   const BorrowedReplicas& replicas_;

@@ -3,30 +3,33 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 namespace hemiola::runtime {
 
 void StepMeeting::set_model_aside() {
-  if (checks_finiteness() && has_stepped() && !set_aside_) set_aside_ = opinion();
+  if (checks_finiteness() && has_stepped() && !set_aside_) set_aside_ = model_.hashes();
 }
 
-steps::Opinion StepMeeting::opinion() const {
-  steps::Opinion opinion = model_.opinion();
-  opinion.previous_hash = has_own_work_ || model_.is_local() ? 0 : proven_hash_;
-  opinion.last_good_step = compared_after_;
-  return opinion;
+StepMeeting::Check StepMeeting::check_in(uint64_t generation) const {
+  if (!has_peers_) return Check::none;
+  const bool is_step = model_.micro_batches() > 0;
+  if (is_step && (is_check_due() || generation != generation_of_last_step_)) return Check::repair;
+  if (next_ == Check::comparison && (!has_stepped() || model_.is_local())) return Check::none;
+  return next_;
 }
 
-steps::Arrival StepMeeting::arrival(const WorkerGeneration& generation) const {
+steps::Arrival StepMeeting::arrival(uint64_t generation) const {
   steps::Arrival arrival{position_.pass(), model_.steps_done(), model_.micro_batches()};
-  arrival.wants_repair = !has_met_ || (arrival.is_step() &&
-                                       (is_check_due() || repaired_in_ != generation.node.number));
-  if (has_peers_ && arrival.wants_repair) {
-    arrival.model = opinion();
-  } else if (has_peers_ && is_wanted_ && has_stepped() && !model_.is_local()) {
-    arrival.model = set_aside_ ? *set_aside_ : opinion();
+  if (const Check check = check_in(generation); check != Check::none) {
+    // After the loop the program may have changed its model, which a repair would undo.
+    using enum steps::Repair;
+    arrival.repair = check == Check::repair ? of_all : set_aside_ ? none : of_leader;
+    auto [weights, rest] = arrival.repair == none ? *set_aside_ : model_.hashes();
+    weights.previous_hash = has_own_work_ || model_.is_local() ? 0 : proven_hash_;
+    weights.last_good_step = *compared_after_;
+    arrival.model = std::move(weights);
+    arrival.hash_of_rest = rest;
   }
   if (const auto& loop = position_.here().loop) {
     arrival.loop = loop->arguments;
@@ -43,10 +46,10 @@ bool StepMeeting::meet(WorkerGeneration& generation, bool wants_pause) {
   generation.finish_if_concluded();
   replicas_.end_exchanges(generation);  // or others could wait for this worker in a round
   has_peers_ = generation.place().nodes > 1;
-  if (!has_met_) compared_after_ = model_.steps_done();
+  if (!compared_after_) compared_after_ = model_.steps_done();
   bool has_loaded = false;
   steps::Arrive arrive;
-  arrive.arrival = arrival(generation);
+  arrive.arrival = arrival(generation.node.number);
   arrive.arrival.wants_pause = wants_pause;
   for (call_steps(generation, arrive); arrive.answer != Answer::proceed;
        call_steps(generation, arrive)) {
@@ -64,7 +67,9 @@ bool StepMeeting::meet(WorkerGeneration& generation, bool wants_pause) {
       call_steps(generation, give);
     }
   }
-  std::ranges::move(arrive.convictions, std::back_inserter(model_.convictions));
+  for (const Conviction& one : arrive.convictions) {  // an interrupted verdict may be repeated
+    if (std::ranges::count(model_.convictions, one) == 0) model_.convictions.push_back(one);
+  }
   on_proceed(arrive.arrival, has_loaded, generation.node.number);
   return true;
 }
@@ -74,17 +79,17 @@ void StepMeeting::on_proceed(const steps::Arrival& arrival, bool has_loaded, uin
   if (arrival.model && !has_loaded && (proven_hash_ != 0 || has_stepped())) {
     proven_hash_ = arrival.model->hash;
   } else if (arrival.is_step() && has_own_work_ && proven_hash_ != 0) {
-    proven_hash_ = model_.hash();
+    proven_hash_ = model_.hash_of_weights();
   }
   if (arrival.model) compared_after_ = model_.steps_done();
   if (arrival.model || arrival.is_step()) set_aside_.reset();
-  has_met_ = true;
-  is_wanted_ = false;
+  next_ = Check::none;
   if (!arrival.is_step()) return;
   has_own_work_ = false;
-  repaired_in_ = generation;
+  generation_of_last_step_ = generation;
   if (!arrival.model || !is_check_due() || model_.steps_done() == 0) return;
-  arrival.model->is_finite() ? model_.note_finite() : model_.require_finite();
+  if (arrival.model->is_finite()) return model_.note_finite();
+  model_.require_finite();
 }
 
 }  // namespace hemiola::runtime

@@ -1,11 +1,12 @@
 // The program's side of steps/meeting.h.
 //
 // Models are compared and repaired every `check_every` steps, and in the first step of a
-// generation. They are also compared in the first collective operation after a step, which precedes
-// any checkpoint or save. Later ones are too late, because an evaluation or once() may change the
-// model of a single node.
+// generation. They are also compared in the first operation after a step that may use them, which
+// precedes any checkpoint or save. Later ones are too late, because an evaluation or once() may
+// change the model of a single node.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <tuple>
 
@@ -21,34 +22,37 @@ class StepMeeting {
   // Announces the current step or collective operation, once in each generation, and gives or loads
   // the state if asked to. Returns false at a step that is committed already.
   bool meet(WorkerGeneration& generation, bool wants_pause = false);
-  void repair_models_next() { has_met_ = false; }
-  void compare_models_next() { is_wanted_ = true; }  // if they have changed
+  void repair_models_next() { next_ = Check::repair; }
+  void compare_models_next() { next_ = std::max(next_, Check::comparison); }  // if it has stepped
   // The nodes are about to run different code.
   void note_own_work() { has_own_work_ = true; }
   // The next comparison is of the model as it is now, because the training loop has ended.
   void set_model_aside();
-  // Whether meet() checks that the model is finite, once it knows that this is not one node's
-  // fault.
+  // Whether meet() checks that the model is finite, once it knows that no single node is at fault.
   bool checks_finiteness() const { return has_peers_ && !model_.is_local(); }
 
  private:
-  steps::Arrival arrival(const WorkerGeneration& generation) const;
-  steps::Opinion opinion() const;
+  enum class Check : uint8_t { none, comparison, repair };
+
+  Check check_in(uint64_t generation) const;
+  steps::Arrival arrival(uint64_t generation) const;
   void on_proceed(const steps::Arrival& arrival, bool has_loaded, uint64_t generation);
-  bool has_stepped() const { return model_.steps_done() > compared_after_; }
+  bool has_stepped() const { return compared_after_ && model_.steps_done() > *compared_after_; }
   bool is_check_due() const { return model_.steps_done() % model_.declared().check_every == 0; }
 
   const PositionTracker& position_;
   ProgramModel& model_;
   BorrowedReplicas& replicas_;
   std::optional<std::tuple<uint64_t, uint32_t, uint64_t>> met_at_;  // generation, pass, steps
-  bool has_met_ = false, has_peers_ = false, is_wanted_ = false, has_own_work_ = false;
-  uint64_t compared_after_ = 0;  // steps
-  uint64_t repaired_in_ = 0;     // the generation of the last comparison in a step
-  // The hash from which the steps since then have started. It is 0 until the model has come through
-  // steps and their comparison without being replaced.
+  bool has_peers_ = false;                                          // at that meeting
+  Check next_ = Check::repair;
+  std::optional<uint64_t> compared_after_;  // steps
+  uint64_t generation_of_last_step_ = 0;
+  // The hash of the weights from which the steps since that comparison have started. It is 0 until
+  // they have come through steps and a comparison without being replaced.
   uint64_t proven_hash_ = 0;
-  std::optional<steps::Opinion> set_aside_;
+  bool has_own_work_ = false;  // since the last step
+  std::optional<ProgramModel::Hashes> set_aside_;
 };
 
 }  // namespace hemiola::runtime

@@ -4,11 +4,14 @@
 
 #include <algorithm>
 #include <cstring>
+#include <set>
+#include <utility>
 
 namespace hemiola::runtime {
 namespace {
 
 constexpr const char* kRequireSame = "require_same()";
+constexpr const char* kOfEveryEpoch = "the fingerprints of every epoch";
 
 // Sums and their kept results consist of doubles, each of which holds a word of the encoding.
 std::vector<double> as_numbers(const Fingerprints& fingerprints) {
@@ -28,12 +31,24 @@ Fingerprints as_fingerprints(const auto& numbers) {
   return read_fingerprints(in);
 }
 
+// Collective. Whether more machines agree with the leader than have members that do not.
+bool has_majority(WorkerGeneration& generation, bool agrees, bool is_newcomer) {
+  const auto machines = [&](bool counts) {
+    const auto own = static_cast<uint32_t>(generation.node.self.domain.machine);
+    const auto all = generation.all_gather(std::vector<uint32_t>(counts, own));
+    return std::set(all.begin(), all.end()).size();
+  };
+  const size_t in_favour = machines(agrees);
+  return in_favour > machines(!agrees && !is_newcomer);
+}
+
 }  // namespace
 
 void SameJob::require(const Fingerprints& own) {
   if (!slot_.was_used()) return declared_.add_fingerprints(own);
   boundaries_.before_collective(kRequireSame);
   if (!position_.target()) {
+    if (position_.epoch() && !position_.here().loop) compare_with_earlier_epochs(own);
     compare_with_leader(own);
     return position_.keep_result(kRequireSame, as_numbers(own));
   }
@@ -58,37 +73,57 @@ void SameJob::start() {
 void SameJob::compare_with_leader(const Fingerprints& own) {
   const auto work = [&](WorkerGeneration& generation) {
     const auto numbers = generation.is_leader() ? as_numbers(own) : std::vector<double>();
-    require_match(generation, own,
-                  as_fingerprints(generation.all_gather({numbers.begin(), numbers.end()})));
+    const std::string why = difference(
+        generation, own, as_fingerprints(generation.all_gather({numbers.begin(), numbers.end()})));
+    if (!generation.any(!why.empty())) return;
+    const bool is_newcomer = generation.node.joined_running_job && !has_compared_;
+    const bool leader_wins = has_majority(generation, why.empty(), is_newcomer);
+    if (why.empty()) return;
+    generation.fail(
+        Error(why, is_newcomer || leader_wins ? ErrorCode::differs : ErrorCode::disputed));
   };
   operations_.run({.name = kRequireSame, .work = work, .averages = false});
+  has_compared_ = true;
+}
+
+// A run that resumes between two epochs has no result to recall. Fingerprints that have changed
+// once, as in a curriculum, say nothing.
+void SameJob::compare_with_earlier_epochs(const Fingerprints& own) {
+  const std::vector<double>* earlier = position_.note(kOfEveryEpoch);
+  if (!earlier) return position_.set_note(kOfEveryEpoch, as_numbers(own));
+  const Fingerprint* other = first_difference(own, as_fingerprints(*earlier));
+  if (!other) return;
+  position_.set_note(kOfEveryEpoch, {});
+  if (!has_compared_ && !position_.joins()) warn_of_change(*other);
+}
+
+void SameJob::warn_of_change(const Fingerprint& own) {
+  boundaries_.warn(difference_text(own, "this run", "the one that wrote its checkpoint"));
 }
 
 void SameJob::compare_with_target(const Fingerprints& own) {
   Fingerprints earlier = as_fingerprints(position_.replace(kRequireSame, as_numbers(own)));
   if (position_.joins()) {
-    return slot_.until_done(
-        [&](WorkerGeneration& generation) { require_match(generation, own, earlier); });
+    return slot_.until_done([&](WorkerGeneration& generation) {
+      const std::string why = difference(generation, own, earlier);
+      if (!why.empty()) generation.fail(Error(why, ErrorCode::differs));
+    });
   }
   // The user may have edited the program for a resume, but does not expect a restart.
   if (setup_.flags.paused_seconds == 0)
     std::erase_if(earlier, [](const auto& one) { return one.kind == Fingerprint::Kind::code; });
-  if (const Fingerprint* other = first_difference(own, earlier))
-    boundaries_.warn(difference_text(*other, "this run", "the one that wrote its checkpoint"));
+  if (const Fingerprint* other = first_difference(own, earlier)) warn_of_change(*other);
 }
 
-void SameJob::require_match(WorkerGeneration& generation, const Fingerprints& own,
-                            const Fingerprints& leaders) const {
+std::string SameJob::difference(const WorkerGeneration& generation, const Fingerprints& own,
+                                const Fingerprints& leaders) {
   const Fingerprint* other = first_difference(own, leaders);
-  if (!other) return;
-  const NodeGeneration& node = generation.node;
-  const std::string text =
-      difference_text(*other, node.self.description(), node.leader.description());
-  if (setup_.engine().cluster.warns_of_mismatch) return setup_.events->log(Level::warning, text);
-  // If the first processes of one machine differ, the program is to blame.
-  const bool is_alone_at_fault =
-      node.joined_running_job || node.self.domain.machine != node.leader.domain.machine;
-  generation.fail(Error(text, is_alone_at_fault ? ErrorCode::differs : ErrorCode::invalid_input));
+  if (!other) return "";
+  const std::string text = difference_text(*other, generation.node.self.description(),
+                                           generation.node.leader.description());
+  if (!setup_.engine().cluster.warns_of_mismatch) return text + kHowToTolerate;
+  if (!std::exchange(has_warned_, true)) setup_.events->log(Level::warning, text);
+  return "";
 }
 
 }  // namespace hemiola::runtime

@@ -1,5 +1,6 @@
 // Run::require_same(). The leader compares the fingerprints that are declared when it admits a node
-// (cluster/coordinator.h). Later ones are compared here, in a collective operation.
+// (cluster/coordinator.h). Later ones are compared here, in a collective operation. A node that
+// differs from the leader there is left out if it is new or outvoted, and otherwise the job fails.
 //
 // The job's fingerprints are kept like the results of sums, so a process on its way can compare
 // them too. One that joins must have the same. One that resumes only warns, and replaces them.
@@ -28,8 +29,11 @@ class SameJob {
  private:
   void compare_with_leader(const Fingerprints& own);
   void compare_with_target(const Fingerprints& own);
-  void require_match(WorkerGeneration& generation, const Fingerprints& own,
-                     const Fingerprints& leaders) const;
+  void compare_with_earlier_epochs(const Fingerprints& own);
+  void warn_of_change(const Fingerprint& own);
+  // Empty if there is none, or if it only causes a warning.
+  std::string difference(const WorkerGeneration& generation, const Fingerprints& own,
+                         const Fingerprints& leaders);
 
   const NodeSetup& setup_;
   Declarations& declared_;
@@ -38,6 +42,7 @@ class SameJob {
   Operations& operations_;
   Boundaries& boundaries_;
   std::vector<Fingerprints> unchecked_;  // by the other processes that resume
+  bool has_compared_ = false, has_warned_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -152,7 +152,7 @@ class StepLoop:
             self._stream = run.state("stream", Stream(
                 loader.dataset, _batching_of_stream(loader, batches_per_epoch, accumulation),
                 derive_key(seed), run._random_state, loader.num_workers))
-        self._run._compare_examples(loader.dataset)
+        self._run._compare_examples(loader.dataset, loader.num_workers)
         self._max_steps = int(min(max_steps, MAX_STEPS))
         self._new_loop = partial(
             self._run._stepper.engine.steps, self._max_steps,

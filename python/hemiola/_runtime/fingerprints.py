@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from .._core import hash_bytes
 
@@ -34,17 +34,25 @@ def _hash_of_file(path: str) -> int:
     return hash_bytes(Path(path).read_bytes())
 
 
-def fingerprints_of_code() -> list[Fingerprint]:
-    """Of the script, and of the imported modules that are not installed libraries."""
-    found = []
+def local_modules() -> dict[str, dict[str, Any]]:
+    """The globals of the script, and of the imported modules that are not installed libraries."""
+    found = {}
     for name, module in sys.modules.copy().items():
-        with contextlib.suppress(AttributeError, OSError):
+        with contextlib.suppress(AttributeError):
             # A lazy module would import itself in getattr().
-            file = object.__getattribute__(module, "__dict__").get("__file__")
-            if not _is_local(name, file):
-                continue
-            # The second name also finds a script that is called differently.
-            names = ([f"the script {os.path.basename(file)}", "the script"] if name == "__main__"
-                     else [f"the module {name} ({os.path.basename(file)})"])
+            variables = object.__getattribute__(module, "__dict__")
+            if _is_local(name, variables.get("__file__")):
+                found[name] = variables
+    return found
+
+
+def fingerprints_of_code() -> list[Fingerprint]:
+    found = []
+    for name, variables in local_modules().items():
+        file = variables["__file__"]
+        # The second name also finds a script that is called differently.
+        names = ([f"the script {os.path.basename(file)}", "the script"] if name == "__main__"
+                 else [f"the module {name} ({os.path.basename(file)})"])
+        with contextlib.suppress(OSError):
             found += [Fingerprint("code", each, _hash_of_file(file)) for each in names]
     return found

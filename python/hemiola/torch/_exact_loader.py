@@ -206,7 +206,7 @@ class ExactStep(Step):
                 batch = data.get(self._in_pass, index, stepper.engine.upcoming)
                 self.micro_batch, self._weight, self._values = index, -1.0, []
                 seed_generators(derive_key(data.key, "compute", self._in_pass, index))
-                stepper.begin_micro_batch()
+                stepper.begin_micro_batch(batch)
                 yield batch
                 self.micro_batch = None
                 stepper.contribute(index, count, len(data.micro_batch(self._in_pass, index)),

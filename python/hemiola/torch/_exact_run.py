@@ -58,8 +58,8 @@ class ExactRun(Run):
                 check_every=check_every, state_file="state.safetensors",
                 identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
                 averaged=replica.averaged_values() if replica else None,
-                find_non_finite=training_state.find_non_finite, norms=training_state.norms,
-                rounding=lambda: describe_rounding(device_of(model)),
+                find_non_finite=training_state.find_non_finite, weights=training_state.weights,
+                rounding=self._describe_rounding,
                 expects_overflow=training_state.expects_overflow)
             self._compare_frozen(training_state.parameters.frozen_at_join)
             device = device_of(model) if sum_on_device else torch.device("cpu")
@@ -95,6 +95,9 @@ class ExactRun(Run):
         self._cursor_loaders += 1
         return CursorLoader(self, self._stepper, dataset, options,
                             f"torch_loader_{self._cursor_loaders}")
+
+    def _describe_rounding(self) -> str:
+        return f"{describe_rounding(device_of(self.model))} {self._stepper.audited_input}"
 
     def _release(self) -> None:
         if self._sums:

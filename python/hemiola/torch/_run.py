@@ -67,7 +67,7 @@ class Run(_run.Run, abc.ABC):
         loader = self._make_loader(dataset, LoaderOptions(
             batch_size, micro_batch_size, shuffle, sampler, batch_sampler, steps, drop_last,
             collate_fn, num_workers, prefetch_steps))
-        self._compare_examples(dataset)
+        self._compare_examples(dataset, num_workers)
         if sampler is not None or batch_sampler is not None:
             self._random_state.advance()  # the loader has tried the sampler out
         return loader
@@ -115,10 +115,10 @@ class Run(_run.Run, abc.ABC):
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         """Implements loader()."""
 
-    def _compare_examples(self, dataset: Any) -> None:
+    def _compare_examples(self, dataset: Any, num_workers: int) -> None:
         if not has_indices(dataset):  # a stream is compared while it is read
             return
-        self._require_same(fingerprints_of_sample(dataset))
+        self._require_same(fingerprints_of_sample(dataset, num_workers))
 
     def _compare_frozen(self, frozen: FrozenParameters) -> None:
         hash = combine_hashes(frozen.initial_hashes.values())

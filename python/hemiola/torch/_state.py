@@ -72,7 +72,7 @@ class TrainingState:
         return "".join(f"{key} = {value}\n" for key, value in lines.items())
 
     def hash(self) -> int:
-        """Hashes the model and the settings that decide its next update.
+        """Hashes the buffers and the settings that decide the next update. See also weights().
 
         The optimizers' tensors are left out, because a difference in them reaches the model with
         the next step. Objects of unknown classes may hold times, which differ between nodes.
@@ -82,14 +82,15 @@ class TrainingState:
                     for optimizer in self.optimizers for group in optimizer.param_groups],
                    [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
                    [scaler.state_dict() for scaler in self.scalers]]
-        tensors = self._model_tensors()
+        tensors = self.buffers.by_name()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
 
-    def norms(self) -> list[float]:
-        """Buffers are left out, because an evaluation may change them on each node differently."""
-        return numbers(norms([
-            parameter.detach() for name, parameter in self.parameters.trained().items()
+    def weights(self) -> tuple[int, list[float]]:
+        """Returns the hash and the norms of the trained parameters."""
+        trained = self.parameters.trained()
+        return combine_hashes(hash_each(trained).values()), numbers(norms([
+            parameter.detach() for name, parameter in trained.items()
             if parameter.layout is torch.strided and parameter.is_floating_point()
             and parameter.element_size() > 1 and name not in self._began_with_infinity], 2))
 

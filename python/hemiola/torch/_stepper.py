@@ -14,6 +14,7 @@ from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from .._runtime.exact_steps import ExactSteps
+from ._data.sample import hash_of_batch
 from ._devices.transfers import numbers
 from ._gradients import Gradients, MeanGradients
 from ._leaks import LeakDetector
@@ -39,6 +40,8 @@ class Stepper:
     def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps,
                  sums: StepSums, replica: Replica | None) -> None:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
+        # Nodes that have augmented a micro-batch differently need not get the same gradient.
+        self.audited_input: int | None = None
         self._state = state
         self._gradients = gradients
         self._sums = sums
@@ -73,8 +76,9 @@ class Stepper:
                               for parameter in reversed(self._state.parameters.trainable.values())
                               if parameter.requires_grad), None)
 
-    def begin_micro_batch(self) -> None:
+    def begin_micro_batch(self, batch: object) -> None:
         """Must be called right before the program computes a micro-batch."""
+        self.audited_input = hash_of_batch(batch) if self.engine.is_audit else None
         self._state.outside_buffers.remember()
         if self._watched is not None:
             self._watched_version = self._watched._version
@@ -98,6 +102,7 @@ class Stepper:
         gradients = self._gradients.take()
         self._rounding.observe(gradients)
         self._sums.contribute(gradients + changes, examples, weight, recorded)
+        self.audited_input = None
 
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""

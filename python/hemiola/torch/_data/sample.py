@@ -1,4 +1,4 @@
-"""Fingerprints a seeded sample of a data set, and leaves all random generators as they were.
+"""Fingerprints a seeded sample of a data set, and restores the random generators that it can find.
 
 The global generators are seeded for each example, so most augmentation is compared too. A data set
 may also have a generator of its own. Each example is therefore loaded twice, and a field that
@@ -7,6 +7,7 @@ changes in any of them matches anything in all.
 
 import contextlib
 import functools
+import gc
 import math
 import os
 import random
@@ -17,7 +18,8 @@ from typing import Any
 import numpy as np
 import torch
 
-from ..._runtime.fingerprints import Fingerprint
+from ..._runtime.fingerprints import Fingerprint, local_modules
+from .._prefetch import Prefetcher
 from .fingerprint import RunningFingerprint
 
 _EXAMPLES = 64
@@ -29,6 +31,26 @@ _TOLERANCE, _TOLERANCE_OF_IMAGES, _SMALLEST_IMAGE = 1e-3, 3e-2, 256
 @functools.cache
 def _signs() -> np.ndarray:
     return np.random.RandomState(0).choice([-1.0, 1.0], _SAMPLED_VALUES)
+
+
+def _without_folder(value: Any) -> Any:
+    return os.path.basename(value) if isinstance(value, str) and os.path.isabs(value) else value
+
+
+class _AllBits(RunningFingerprint):
+    def add(self, value: Any) -> None:
+        super().add(repr(value) if isinstance(value, float) else _without_folder(value))
+
+    def _add_array(self, array: np.ndarray) -> None:
+        super()._add_array(np.frombuffer(array.tobytes(), np.uint8) if array.dtype.kind in "fc"
+                           else array)
+
+
+def hash_of_batch(batch: Any) -> int:
+    bits = _AllBits()
+    with contextlib.suppress(TypeError, RuntimeError):  # a tensor that NumPy cannot represent
+        bits.add(batch)
+    return bits.hash
 
 
 class _Field(RunningFingerprint):
@@ -45,9 +67,7 @@ class _Field(RunningFingerprint):
                                         else _TOLERANCE_OF_IMAGES)
 
     def add(self, value: Any) -> None:
-        if isinstance(value, str) and os.path.isabs(value):
-            value = os.path.basename(value)
-        super().add(np.array(value) if isinstance(value, float) else value)
+        super().add(np.array(value) if isinstance(value, float) else _without_folder(value))
 
     def matches(self, other: "_Field") -> bool:
         return self.hash == other.hash and np.allclose(self.values, other.values, 0,
@@ -60,19 +80,23 @@ class _Field(RunningFingerprint):
         self._inexact.append(np.arcsinh(np.nan_to_num(sample.astype(np.float64), nan=-1)))
 
 
-def _fields_of(example: Any) -> dict[str, _Field]:
-    if isinstance(example, Mapping):
-        return {f"the field {key!r} of ": _Field(example[key]) for key in example}
-    if isinstance(example, tuple | list) and 1 < len(example) <= 8:
-        return {f"item {number} of ": _Field(item) for number, item in enumerate(example)}
-    return {"": _Field(example)}
+def _fields_of(value: Any, path: str = "", depth: int = 2) -> dict[str, _Field]:
+    if depth and isinstance(value, Mapping):
+        parts = {f"the field {key!r} of ": value[key] for key in value}
+    elif depth and isinstance(value, tuple | list) and 1 < len(value) <= 8 and not path:
+        parts = {f"item {number} of ": item for number, item in enumerate(value)}
+    else:
+        return {path: _Field(value)}
+    return {name: field for key, part in parts.items()
+            for name, field in _fields_of(part, key + path, depth - 1).items()}
 
 
-def _state_restorers(thing: Any, seen: set[int], depth: int = 6) -> Iterator[Callable[[], object]]:
+def _state_restorers(thing: Any, seen: dict[int, Any],
+                     depth: int = 6) -> Iterator[Callable[[], object]]:
     """Finds the generators in `thing`, such as those of a wrapped data set or of a transform."""
     if id(thing) in seen or isinstance(thing, types.ModuleType | type | random.SystemRandom):
         return
-    seen.add(id(thing))
+    seen[id(thing)] = thing
     if isinstance(thing, torch.Generator | np.random.RandomState):
         yield functools.partial(thing.set_state, thing.get_state())  # type: ignore[arg-type]
     elif isinstance(thing, np.random.Generator):
@@ -80,6 +104,8 @@ def _state_restorers(thing: Any, seen: set[int], depth: int = 6) -> Iterator[Cal
     elif isinstance(thing, random.Random):
         yield functools.partial(thing.setstate, thing.getstate())
     elif depth > 0:
+        if isinstance(thing, types.FunctionType):
+            thing = gc.get_referents(*thing.__closure__ or ())
         parts = thing if isinstance(thing, dict | list | tuple) else getattr(thing, "__dict__", ())
         if len(parts) <= 100:  # anything longer holds data
             for part in list(parts.values() if isinstance(parts, Mapping) else parts):
@@ -95,14 +121,22 @@ def _load(dataset: Any, index: int) -> dict[str, _Field]:
     return _fields_of(loaded[0] if isinstance(loaded, list) and len(loaded) == 1 else loaded)
 
 
-def fingerprints_of_sample(dataset: Any) -> list[Fingerprint]:
+def fingerprints_of_sample(dataset: Any, num_workers: int = 0) -> list[Fingerprint]:
+    if num_workers:  # a file that the data set opened here would be shared by all their processes
+        with contextlib.closing(Prefetcher(lambda _: fingerprints_of_sample(dataset), 1)) as child:
+            return child.get(0, [])
     indices = sorted(random.Random(0).sample(range(len(dataset)), min(_EXAMPLES, len(dataset))))
     loaded, random_fields = {}, set()
     with contextlib.ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         stack.callback(np.random.set_state, np.random.get_state())
-        for restore in _state_restorers([torch.default_generator, dataset], set()):
+        seen: dict[int, Any] = {}
+        for restore in _state_restorers([torch.default_generator, dataset], seen):
             stack.callback(restore)
+        for variables in local_modules().values():
+            for variable in list(variables.values()):
+                for restore in _state_restorers(variable, seen, depth=0):
+                    stack.callback(restore)
         for index in indices:
             # Training reports an example that cannot be loaded, if it ever needs it.
             with contextlib.suppress(Exception):

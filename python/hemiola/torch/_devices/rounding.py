@@ -2,12 +2,14 @@
 
 import os
 import sys
+import uuid
 
 import numpy as np
 import torch
 
 _VARIABLES = ("ATEN_", "MKL_", "ONEDNN_", "DNNL_", "OPENBLAS_", "OMP_NUM_", "OMP_DYNAMIC", "NPY_",
               "CUBLAS", "CUDNN", "NVIDIA_TF32", "TORCH_ALLOW_TF32", "GLIBC_TUNABLES")
+_THIS_PROCESS = uuid.uuid4()
 
 
 def describe_rounding(device: torch.device) -> str:
@@ -19,5 +21,5 @@ def describe_rounding(device: torch.device) -> str:
     if name_of := getattr(torch.get_device_module(device.type), "get_device_name", None):
         facts.append(name_of(device.index))
     if device.type == "cuda" and torch.backends.cudnn.benchmark:
-        facts.append(os.getpid())  # each process chooses its kernels by timing them
+        facts.append(_THIS_PROCESS)  # each process chooses its kernels by timing them
     return repr(facts)

@@ -1,0 +1,44 @@
+#include "hemiola/steps/opinion.h"
+
+#include <gtest/gtest.h>
+
+#include <cmath>
+
+#include "hemiola/core/random.h"
+
+namespace hemiola::steps {
+namespace {
+
+AuditAnswer answer_with(const std::vector<float>& gradient) {
+  const SummedTensor tensor{"gradient", gradient.size()};
+  return answer_for({.tensors = {gradient}, .examples = 4}, {&tensor, 1});
+}
+
+TEST(Opinion, Sketches_tell_rounding_from_a_real_difference_even_in_a_single_column) {
+  for (const size_t stride : {1, 64}) {
+    for (uint64_t seed = 0; seed < 50; ++seed) {
+      Random random(seed);
+      std::vector<float> gradient(20'001), near(gradient), far(gradient);
+      for (size_t i = 0; i < gradient.size(); i += stride) {
+        gradient[i] = static_cast<float>(random.normal());
+        near[i] = gradient[i] + static_cast<float>(0.01 * random.normal());
+        far[i] = gradient[i] + static_cast<float>(0.08 * random.normal());
+      }
+      const Opinion own = answer_with(gradient).opinion;
+      EXPECT_NE(own.hash, answer_with(near).opinion.hash);
+      EXPECT_FALSE(are_far_apart(own, answer_with(near).opinion));
+      EXPECT_TRUE(are_far_apart(own, answer_with(far).opinion));
+    }
+  }
+}
+
+TEST(Opinion, A_result_that_is_not_finite_is_far_only_from_one_that_is) {
+  const AuditAnswer finite = answer_with({1, -2}), nan = answer_with({1, NAN});
+  EXPECT_EQ(finite.largest, std::vector<Exponent>{127 + 3});
+  EXPECT_EQ(nan.largest, std::vector{kNotFinite});
+  EXPECT_TRUE(are_far_apart(finite.opinion, nan.opinion));
+  EXPECT_FALSE(are_far_apart(answer_with({INFINITY, 5}).opinion, nan.opinion));
+}
+
+}  // namespace
+}  // namespace hemiola::steps
