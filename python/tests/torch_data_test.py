@@ -132,7 +132,7 @@ class Indexed:
         return index
 
 
-@pytest.mark.parametrize("kind, reads", [(Indexed, 4), (Resumable, 44)])
+@pytest.mark.parametrize("kind, reads", [(Indexed, 4 + 2 * 64), (Resumable, 44)])  # with the sample
 @pytest.mark.parametrize("finished", [41, 1001])
 def test_what_a_new_process_reads_does_not_grow_with_the_finished_steps(kind, reads, finished):
     for steps in (finished, finished + 1):

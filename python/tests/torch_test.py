@@ -348,6 +348,10 @@ class Holder:
         self.content = content
 
 
+def hashes_of(state):
+    return state.hash(), state.weights()[0]
+
+
 def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
     def set_up(content):
         model = nn.Sequential(nn.Linear(3, 3, dtype=torch.bfloat16), nn.BatchNorm1d(3),
@@ -369,13 +373,13 @@ def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
     assert "model.0.weight" in names and "model.2.weight" not in names
 
     other_model, other_optimizer, holder, other = set_up({})
-    assert other.hash() != state.hash() and other.identity() != state.identity()
+    assert hashes_of(other) != hashes_of(state) and other.identity() != state.identity()
     other.load(memoryview(b"".join(parts)))
-    assert other.hash() == state.hash() and repr(holder.content) == repr(content)
+    assert hashes_of(other) == hashes_of(state) and repr(holder.content) == repr(content)
     torch.testing.assert_close(other_optimizer.state_dict()["state"],
                                optimizer.state_dict()["state"], rtol=0, atol=0)
     other_optimizer.param_groups[0]["lr"] *= 2
-    assert other.hash() != state.hash()
+    assert hashes_of(other) != hashes_of(state)
 
 
 @pytest.mark.parametrize("scheme", ["exact", "diloco"])
@@ -456,9 +460,10 @@ def test_a_changed_frozen_parameter_is_sent_and_the_hashes_still_agree():
     sender, receiver = (TrainingState(model, [torch.optim.SGD(model.parameters())], [])
                         for model in models)
     models[0].bias.add_(1)
-    before = sender.hash()
+    before = hashes_of(sender)
     receiver.load(memoryview(b"".join(sender.save())))
-    assert models[1].bias == models[0].bias and receiver.hash() == sender.hash() == before
+    assert models[1].bias == models[0].bias
+    assert hashes_of(receiver) == hashes_of(sender) == before
 
 
 def test_training_continues_from_a_state_that_was_loaded_in_inference_mode():
@@ -479,9 +484,9 @@ def test_training_continues_from_a_state_that_was_loaded_in_inference_mode():
 def test_a_model_can_be_hashed_after_the_script_has_removed_a_buffer():
     model = prune.identity(nn.Linear(2, 2), "weight")
     state = TrainingState(model, [torch.optim.SGD(model.parameters())], [])
-    with_mask = state.hash()
+    with_mask = hashes_of(state)
     prune.remove(model, "weight")
-    assert state.hash() != with_mask
+    assert hashes_of(state) != with_mask
 
 
 def test_a_saved_model_with_tied_and_frozen_weights_loads_with_safetensors(join):

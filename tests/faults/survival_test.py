@@ -252,7 +252,7 @@ def test_a_node_that_fails_to_join_does_not_end_the_run(hemiola):
         assert hemiola.run("join", "job.toml").returncode == 0
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 0, stderr
-        assert "started again" in stderr, stderr
+        assert "left out" in stderr and "started again" not in stderr, stderr
         assert len(hemiola.summary()["epochs"]) == 120
     finally:
         kill_and_wait(run)
