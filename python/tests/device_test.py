@@ -65,7 +65,8 @@ def test_the_sum_of_a_node_is_fetched_while_its_program_is_busy():
 
 @pytest.mark.parametrize("nodes, layers", [(None, 4), (2, 4), (2, 40)])
 def test_downloads_and_waits_grow_neither_with_micro_batches_nor_with_layers(nodes, layers):
-    for node in results_of("costs", layers, nodes=nodes):
+    shares = (2, 16) if layers == 4 else (2,)  # the stand-in would need minutes for 16 of 40 layers
+    for node in results_of("costs", layers, *shares, nodes=nodes):
         for step in node:
             print(step)
             assert step["bytes_down"] <= (9 if nodes else 0.25) * step["parameters"]

@@ -87,7 +87,7 @@ def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(cluster, bad
 def test_a_machine_with_different_data_is_left_out(cluster):
     (cluster.folders[1] / "ratings.tsv").write_text(RATINGS + "7\t7\t1\n")
     cluster.start()
-    assert cluster.exit_codes() == [0, 1]
+    assert cluster.exit_codes() == [0, 0]  # a scheduler would end the job if a task failed
     assert "node 1 has loaded different data from node 0: " in cluster.stderr(0)
 
 

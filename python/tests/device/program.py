@@ -98,8 +98,8 @@ def straggler():
     return gradients
 
 
-def costs(layers):
-    """The means of 64 steps, for 2 and for 16 micro-batches on each node."""
+def costs(layers, *shares):
+    """The means of 64 steps, with each of these numbers of micro-batches on each node."""
     device = hemiola.torch.device()
     hemiola.torch._devices.device_sum._BUCKET = 4096  # as many buckets as a large model has
     model = nn.Sequential(*(nn.BatchNorm1d(64) if layer % 4 == 1 else nn.Linear(64, 64, bias=False)
@@ -108,7 +108,7 @@ def costs(layers):
     x = torch.randn(4, 64).to(device)  # so plain PyTorch would never wait
     run = hemiola.torch.join(model, optimizer)
     results = []
-    for count in (2 * run.workers, 16 * run.workers):
+    for count in (int(share) * run.workers for share in shares):
         for step in run.loader(range(65 * count), count, 1):
             if step.index == 1:
                 stand_in.counts.clear()
