@@ -120,7 +120,7 @@ def test_a_pickled_state_cannot_write_outside_its_folder(name):
         Recommender().__setstate__(({}, {name.format(here=Path.cwd()): b"text"}))
 
 
-@pytest.mark.parametrize("name", ["../outside", "/outside", ".."])
+@pytest.mark.parametrize("name", ["../outside", "/outside", "..", ".hidden"])
 def test_a_checkpoint_at_a_url_cannot_name_a_file_outside_its_folder(name):
     write_manifest(".", {"tables": [], "run": {"file": name, "bytes": 0, "crc32": 0}})
     with pytest.raises(checkpoint_store.DamagedCheckpoint, match="only files in its own folder"):

@@ -20,8 +20,8 @@ EXECUTION_PARAMETERS = ("nodes", "workers", "verbose")
 
 
 def plain_name(name):
-    """Returns the name of a file, and refuses one that could lead out of its folder."""
-    if not isinstance(name, str) or name in ("", ".", "..") or "/" in name or "\0" in name:
+    """Returns the name of a file, and refuses one that is hidden or leads out of its folder."""
+    if not isinstance(name, str) or name[:1] in ("", ".") or "/" in name or "\0" in name:
         raise Error(f"a saved model names the file {name!r}, but may name only files in its own "
                     "folder")
     return name
