@@ -663,9 +663,12 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
       if (next->time != incident.time) pause += next->pause_seconds;
       incidents.erase(next);
     }
-    const bool has_failed = incident.kind == Incident::Kind::failed;
+    // A restart goes back to a checkpoint.
+    const bool has_known_cost = incident.kind == Incident::Kind::failed &&
+                                std::ranges::count(std::span(incidents).subspan(i),
+                                                   Incident::Kind::restarted, &Incident::kind) == 0;
     sentences.push_back(fmt::format("{}; training paused for {}{}.", text, human_seconds(pause),
-                                    has_failed ? cost_of_failures(record.facts) : ""));
+                                    has_known_cost ? cost_of_failures(record.facts) : ""));
   }
   if (record.facts.rows_lost > 0) {
     sentences.push_back(fmt::format("{} rows of the model have lost updates.",
