@@ -29,7 +29,7 @@ ENGINE_LAYERS = {
     "cluster": ["core"],
     "table": ["core", "kernels", "codec"],
     "average": ["core", "kernels", "codec"],
-    "steps": ["core", "kernels"],
+    "steps": ["core", "kernels", "table"],
     "transfer": ["core", "io"],
     "record": ["core", "io"],
     "events": ["core", "io", "cluster", "average"],
@@ -163,6 +163,8 @@ EXCEPTIONS = {
     "hemiola/steps/meeting.cc": "tested in a job: tests/steps",
     "hemiola/steps/messages.cc": "tested in a job: tests/steps",
     "hemiola/steps/node_steps.cc": "tested in a job: tests/steps",
+    "hemiola/steps/rows/exchange.cc": "tested in a job: tests/steps/row_faults_test.cc",
+    "hemiola/steps/rows/messages.cc": "tested in a job: tests/steps/row_faults_test.cc",
     "hemiola/steps/second_opinions.cc": "tested in a job: tests/steps/audits_test.cc",
     "hemiola/steps/state_machine.cc": "tested in a job: tests/steps",
     "hemiola/steps/state_transfer.cc": "tested in a job: tests/steps",
@@ -199,6 +201,7 @@ EXCEPTIONS = {
     "hemiola/table/state_machine.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/worker_calls.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/options/options.cc": "rotated tables: table/table_set_test.cc",
+    "hemiola/table/store/frozen_rows.cc": "tested in steps/rows/held_rows_test.cc",
     "hemiola/table/store/partition.cc": "a part of RowStore: row_store_test.cc",
     "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
 }
@@ -217,6 +220,7 @@ LOCKS = {
     "hemiola/table/cache/row_cache.h",
     "hemiola/table/node_table.h",
     "hemiola/table/rotation/rotated_partitions.h",
+    "hemiola/table/store/frozen_rows.h",
     "hemiola/table/store/row_store.cc",
     "hemiola/table/store/row_store.h",
 }

@@ -92,7 +92,8 @@ def main() -> int:
     for name, make_turn, optimizer, goal in peers:
         bag = hemiola.torch.EmbeddingBag("bag", DIM, mode="sum", optimizer=optimizer)
         with tempfile.TemporaryDirectory() as folder, hemiola.torch.join(
-                bag, folder=folder, quiet=True, settings={"checkpoint.every": "none"}) as run:
+                bag, scheme="shared", folder=folder, quiet=True,
+                settings={"checkpoint.every": "none"}) as run:
             for ids in np.arange(ROWS).reshape(-1, 10_000):
                 bag.table.push(ids, np.ones((len(ids), DIM), np.float32))
             is_success &= compare(name, hemiola_turn(run, bag), make_turn(), goal)

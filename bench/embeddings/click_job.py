@@ -44,7 +44,7 @@ def main() -> None:
     torch.manual_seed(arguments.seed)
     model = ClickModel(arguments.dim)
     optimizer = torch.optim.Adam(model.parameters(), lr=0.003)
-    run = hemiola.torch.join(model, optimizer, seed=arguments.seed)
+    run = hemiola.torch.join(model, optimizer, scheme="ssp(3)", seed=arguments.seed)
     loader = run.loader(GeneratedClicks(arguments.examples), BATCH_SIZE, collate_fn=already_a_batch)
     for _ in run.epochs(arguments.epochs):
         model.train()

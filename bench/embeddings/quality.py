@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Does the click model learn as well on several nodes as on one, and can it outgrow a node?
+"""Under ssp(3), does the click model learn as well on several nodes as on one, and outgrow one?
 
 usage: bench/embeddings/quality.py [CASE ...] [--seed N] [--schemes S ...]
 

@@ -10,7 +10,7 @@ the others are timed. It also prints the speed-up that the CPU times would allow
 --torchrec compares the small model with TorchRec too, and needs fbgemm-gpu-cpu and torchrec 1.9.
 TorchRec gets a table for each feature, with AdaGrad. Its planner decides where each is placed, and
 may copy small ones to both processes. Its ids are mapped to row numbers beforehand, which is not
-timed. Hemiola runs with its defaults, so it also keeps a backup of every row on the other process.
+timed. Hemiola runs under ssp(3), and also keeps a backup of every row on the other process.
 TorchRec's steps are synchronous, whereas each of Hemiola's processes takes steps of its own and may
 read stale values (docs/python/embeddings.md). The quality of the models is not compared.
 """
@@ -55,7 +55,7 @@ def train_with_hemiola(model: ClickModel, rate: float, examples: int) -> None:
     import hemiola.torch
     dataset = torch.utils.data.TensorDataset(*clicks(examples))
     optimizer = torch.optim.Adam(model.parameters(), lr=rate)
-    with hemiola.torch.join(model, optimizer, quiet=True,
+    with hemiola.torch.join(model, optimizer, scheme="ssp(3)", quiet=True,
                             settings={"checkpoint.every": "none"}) as run:
         loader = run.loader(dataset, BATCH_SIZE * run.workers)
         for epoch in run.epochs(1 + TIMED_EPOCHS):

@@ -6,7 +6,8 @@
 //
 //   build/bench/embedding_cost nodes=4 rows=2e7 dim=16 skew=0 sync.placement=intent
 //
-// Options lists the arguments. An argument with a dot in its name is a setting of the engine.
+// Options lists the arguments. An argument with a dot in its name is a setting of the engine. With
+// `micro_batch=512`, the nodes take exact steps in micro-batches of that many examples.
 //
 // The CPU time is that of all threads of all nodes, without drawing the keys and without `work_us`.
 // The wall time includes both. A node's peak memory must stay within 1.25 times its share of the
@@ -22,7 +23,9 @@
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,6 +51,7 @@ struct Options {
   double adagrad = 1;  // 0: the table adds what is pushed instead of applying row-wise AdaGrad
   double prefill = 1;  // 0: rows are created during training instead of beforehand
   double copies = 1;
+  double micro_batch = 0;  // its examples, for exact steps of 2,048 examples for each node
   double cache_mb = 64;
   std::vector<std::string> settings;
 
@@ -61,11 +65,13 @@ struct Options {
 Options parse(const std::vector<std::string>& arguments) {
   Options o;
   const std::map<std::string, double*> numbers{
-      {"nodes", &o.nodes},      {"workers", &o.workers}, {"rows", &o.rows},
-      {"dim", &o.dim},          {"steps", &o.steps},     {"ahead", &o.ahead},
-      {"skew", &o.skew},        {"work_us", &o.work_us}, {"dense", &o.dense},
-      {"adagrad", &o.adagrad},  {"prefill", &o.prefill}, {"copies", &o.copies},
-      {"cache_mb", &o.cache_mb}};
+      {"nodes", &o.nodes},       {"workers", &o.workers},
+      {"rows", &o.rows},         {"dim", &o.dim},
+      {"steps", &o.steps},       {"ahead", &o.ahead},
+      {"skew", &o.skew},         {"work_us", &o.work_us},
+      {"dense", &o.dense},       {"adagrad", &o.adagrad},
+      {"prefill", &o.prefill},   {"copies", &o.copies},
+      {"cache_mb", &o.cache_mb}, {"micro_batch", &o.micro_batch}};
   for (const std::string& argument : arguments) {
     const std::string name = argument.substr(0, argument.find('='));
     if (name.find('.') != std::string::npos) {
@@ -125,20 +131,36 @@ class EmbeddingLayer {
                                    .optimizer = options.adagrad != 0 ? rowwise_adagrad(0.05F)
                                                                      : RowOptimizer{}})),
         random_(static_cast<uint64_t>(run.id())),
-        gradients_(kKeys * dim_) {}
+        keys_at_once_(options.micro_batch > 0
+                          ? static_cast<size_t>(options.micro_batch) * kKeys / kExamples
+                          : kKeys),
+        gradients_(keys_at_once_ * dim_) {
+    if (options.micro_batch == 0) return;
+    exact_ = run.exact_steps(
+        {.save = [] { return std::vector<std::span<const std::byte>>(); }, .load = [](auto) {}});
+  }
 
   // Pushes a gradient of zero to every row.
   void create_rows() {
-    std::vector<uint64_t> keys;
-    for (const Examples ranks : run_.blocks(rows_, kKeys)) {
-      keys.clear();
-      for (const size_t rank : ranks) keys.push_back(key_of(rank));
+    const auto create = [this](uint64_t first) {
+      std::vector<uint64_t> keys;
+      for (uint64_t rank = first; rank < std::min(first + keys_at_once_, rows_); ++rank)
+        keys.push_back(key_of(rank));
       table_.push(keys, std::span(gradients_).first(keys.size() * dim_));
-    }
+    };
+    if (exact_)
+      return take_exact_steps(rows_ / kKeys + 1, [&](uint64_t n) { create(n * keys_at_once_); });
+    for (const Examples ranks : run_.blocks(rows_, kKeys)) create(ranks.front());
   }
 
   // All workers together make `steps` steps.
   void train(size_t steps) {
+    if (exact_) {
+      return take_exact_steps(steps, [this](uint64_t number) {
+        random_ = Random(mix(exact_->steps_done(), number));
+        pull_and_push(draw_keys());
+      });
+    }
     for (const Examples block : run_.blocks(steps, kStepsInBlock)) {
       for (size_t i = 0; i < block.size(); ++i) step();
     }
@@ -148,6 +170,18 @@ class EmbeddingLayer {
   double excluded_seconds() const { return excluded_seconds_; }
 
  private:
+  // One exact step does the work of a step on each node. The micro-batches are numbered throughout.
+  void take_exact_steps(size_t steps, const std::function<void(uint64_t)>& micro_batch) {
+    const auto nodes = static_cast<size_t>(options_.nodes);
+    const auto count = static_cast<uint32_t>(nodes * kKeys / keys_at_once_);
+    for (const uint64_t step : exact_->steps((steps + nodes - 1) / nodes)) {
+      for (const uint32_t index : exact_->micro_batches(count)) {
+        micro_batch(step * count + index);
+        exact_->contribute({.examples = kExamples * keys_at_once_ / kKeys});
+      }
+    }
+  }
+
   // Scatters the frequent keys over the table, as hashing features does.
   uint64_t key_of(uint64_t rank) const {
     return options_.dense != 0 ? rank * 2654435761U % rows_ : mix(rank);
@@ -157,7 +191,7 @@ class EmbeddingLayer {
   Keys draw_keys() {
     const double begin = thread_seconds(), power = 1 - options_.skew;
     const double top = std::pow(options_.rows + 1, power) - 1;
-    std::vector<uint64_t> drawn(kKeys);
+    std::vector<uint64_t> drawn(keys_at_once_);
     for (uint64_t& key : drawn) {
       const auto rank = static_cast<uint64_t>(std::pow(1 + top * random_.uniform(), 1 / power));
       key = key_of(std::min(rank, rows_) - 1);
@@ -168,7 +202,9 @@ class EmbeddingLayer {
   }
 
   void compute() {
-    const double seconds = 1e-6 * options_.work_us * kExamples, begin = thread_seconds();
+    const double seconds = 1e-6 * options_.work_us * kExamples *
+                           static_cast<double>(keys_at_once_) / kKeys,
+                 begin = thread_seconds();
     while (thread_seconds() - begin < seconds) {
     }
     excluded_seconds_ += thread_seconds() - begin;
@@ -180,12 +216,16 @@ class EmbeddingLayer {
       const auto steps_from_now = static_cast<uint32_t>(upcoming_.size() - 1);
       if (steps_from_now > 0) table_.prefetch(upcoming_.back(), steps_from_now);
     }
-    const Pulled rows = table_.pull(upcoming_.front());
-    for (size_t i = 0; i < kKeys; ++i) gradient(rows[i].data(), &gradients_[i * dim_], dim_);
-    compute();
-    table_.push(upcoming_.front(), gradients_);
+    pull_and_push(upcoming_.front());
     upcoming_.pop_front();
     run_.step(kExamples);
+  }
+
+  void pull_and_push(const Keys& keys) {
+    const Pulled rows = table_.pull(keys);
+    for (size_t i = 0; i < rows.size(); ++i) gradient(rows[i].data(), &gradients_[i * dim_], dim_);
+    compute();
+    table_.push(keys, gradients_);
   }
 
   // The inner loop has a constant length, so that the compiler vectorises it at -O2.
@@ -203,7 +243,9 @@ class EmbeddingLayer {
   const size_t dim_;
   const Table table_;
   Random random_;
+  const size_t keys_at_once_;
   std::vector<float> gradients_;
+  std::optional<ExactSteps> exact_;
   std::deque<Keys> upcoming_;  // the keys of this step and of those that are announced
   double excluded_seconds_ = 0;
 };
@@ -241,6 +283,7 @@ void measure(Run& run, const Options& options) {
   if (reports_for_node) peaks[run.id() / workers] = peak_mb();
   peaks = run.sum(peaks);
   run.once([&] { report(options, totals[0], totals[1], wall, peaks); });
+  run.finish();
 }
 
 int run_benchmark(const std::vector<std::string>& arguments) {
@@ -256,8 +299,9 @@ int run_benchmark(const std::vector<std::string>& arguments) {
                 .output = {.quiet = true}};
   if (options.nodes > 1) {
     config.settings.insert(config.settings.end(),
-                           {"cluster.transport=tcp", setting("sync.copies", options.copies),
-                            setting("sync.cache_mb", options.cache_mb)});
+                           {"cluster.transport=tcp", setting("sync.copies", options.copies)});
+    if (options.micro_batch == 0)
+      config.settings.push_back(setting("sync.cache_mb", options.cache_mb));
   }
   config.settings.insert(config.settings.end(), options.settings.begin(), options.settings.end());
   if (options.nodes > 1 && !has_supervisor()) {

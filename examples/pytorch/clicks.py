@@ -106,6 +106,7 @@ def main() -> None:
                         help="number of generated examples")
     parser.add_argument("--epochs", type=int, default=1)
     parser.add_argument("--batch-size", type=int, default=1024)
+    parser.add_argument("--micro-batch-size", type=int, default=256)
     arguments = parser.parse_args()
     if arguments.criteo:
         (training, held_out), collate = map(read_criteo, arguments.criteo), None
@@ -113,11 +114,12 @@ def main() -> None:
         training, collate = GeneratedClicks(arguments.examples), already_a_batch
         held_out = GeneratedClicks(min(arguments.examples, 200_000), first=2**40)
 
-    torch.manual_seed(0)  # all nodes must start with the same dense parameters
+    torch.manual_seed(0)
     model = ClickModel()
     optimizer = torch.optim.Adam(model.parameters(), lr=0.003)
     run = hemiola.torch.join(model, optimizer)
-    loader = run.loader(training, arguments.batch_size, collate_fn=collate)
+    loader = run.loader(training, arguments.batch_size, arguments.micro_batch_size,
+                        collate_fn=collate)
     for _ in run.epochs(arguments.epochs):
         model.train()
         for step in loader:

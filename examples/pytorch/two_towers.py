@@ -83,12 +83,12 @@ def main() -> None:
     frequency = np.bincount([item for _, _, item in training], minlength=ITEMS) + 1.0
     log_frequency = torch.from_numpy(frequency).log().float()
 
-    torch.manual_seed(0)  # all nodes must start with the same dense parameters
+    torch.manual_seed(0)
     model = TwoTowers()
     optimizer = torch.optim.Adam(model.parameters(), lr=0.003)
     run = hemiola.torch.join(model, optimizer)
     sampler = run.sampler(model.items.table, frequency)
-    loader = run.loader(training, batch_size=256, collate_fn=collate)
+    loader = run.loader(training, batch_size=256, micro_batch_size=64, collate_fn=collate)
     for _ in run.epochs(arguments.epochs):
         for step in loader:
             for batch in step:

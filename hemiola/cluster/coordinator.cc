@@ -93,6 +93,7 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant c
   logged_wait_ = {};
   ready_.clear();
   need_leavers_.clear();
+  dismissed_.clear();
   disconnected_.clear();
   const bool is_first = membership.generation <= Generation{1};
   work_.set_clock(elapsed, is_first ? std::nullopt : std::optional(now));

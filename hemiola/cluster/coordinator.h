@@ -92,6 +92,9 @@ class Coordinator {
 
   // While this is set, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
+  // They also wait, as dismissed ones do, until this has moved the rows that only they hold.
+  using Drainer = std::function<Drain(std::span<const NodeId>)>;
+  void drain_with(Drainer drain) { drain_ = std::move(drain); }
 
   bool is_shutting_down() const { return !shutdown_reason_.empty(); }
   bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
@@ -172,6 +175,9 @@ class Coordinator {
   std::set<NodeId> need_leavers_;  // nodes that still fetch state from the leaving nodes
 
   bool defers_departures_ = false;
+  Drainer drain_ = [](auto) { return Drain::complete; };
+  std::vector<NodeId> dismissed_;  // they are being drained
+  bool has_logged_full_ = false;
   std::string shutdown_reason_;  // why the job ends early; empty if it does not
   // How the job ends if too few nodes are left.
   struct Removal {

@@ -159,14 +159,24 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   const std::string names = names_of(departure->leaving);
   const bool is_singular = departure->leaving.size() == 1;
   const std::string staying = number_of(departure->staying, "node");
-  if (!options_.survives_failures || departure->staying < std::max(options_.min_nodes, 1u)) {
+  const bool are_too_few =
+      !options_.survives_failures || departure->staying < std::max(options_.min_nodes, 1u);
+  const Drain rows = are_too_few ? Drain::impossible : drain_(departure->leaving);
+  if (rows == Drain::impossible && !are_too_few && departure->may_wait) {
+    if (std::exchange(has_logged_full_, true)) return;
+    return out.log(
+        Level::warning,
+        names +
+            " must stay until another node joins, because the others lack the memory for the rows");
+  }
+  if (rows == Drain::impossible) {
     return shut_down_gracefully(
         fmt::format("ended early: {} {} asked to leave, and the job cannot continue with {}", names,
                     is_singular ? "was" : "were", staying),
         out);
   }
   // Wait for a heartbeat from every member, so that no state is handed to a node that has failed.
-  if (all_heard < departure->first_request) return;
+  if (rows == Drain::pending || all_heard < departure->first_request) return;
   planner_.approve(*departure);
   out.log(Level::warning, fmt::format("{} {}: continuing with {}", names,
                                       is_singular ? "is leaving" : "are leaving", staying));
@@ -185,11 +195,19 @@ std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_t
                           !is_shutting_down() && !defers_departures_ && !planner_.is_blocked() &&
                           membership_.leaving.empty();
   if (!may_change) return {};
-  auto [dismissed, standings] =
-      standbys_.update(planner_.joining(), planner_.asking_to_leave(), nodes_for_tables, now, out);
-  if (dismissed.empty()) return standings;
-  planner_.approve({.leaving = std::move(dismissed)});
-  propose_membership(now, out);
+  std::vector<standbys::Standing> standings;
+  if (dismissed_.empty()) {
+    auto changes = standbys_.update(planner_.joining(), planner_.asking_to_leave(),
+                                    nodes_for_tables, now, out);
+    dismissed_ = std::move(changes.dismissed);
+    standings = std::move(changes.standings);
+  }
+  const Drain rows = dismissed_.empty() ? Drain::impossible : drain_(dismissed_);
+  if (rows == Drain::complete) {
+    planner_.approve({.leaving = dismissed_});
+    propose_membership(now, out);
+  }
+  if (rows != Drain::pending) dismissed_.clear();
   return standings;
 }
 

@@ -120,6 +120,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
       all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
     }
     coordinator_->defer_departures(defers_departures_);
+    coordinator_->drain_with(node_.drain);
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
     status_.set_leader_status(coordinator_->waits(now), now);
     if (phase_ == Phase::running && !store_.unreachable_since()) {

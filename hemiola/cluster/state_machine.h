@@ -72,6 +72,8 @@ struct NodeLink {
   std::function<void(const JobOver&)> on_end = [](auto&) {};
   // How many nodes should have the tables, so that these can still grow.
   std::function<uint32_t()> nodes_for_tables = [] { return 0; };
+  // On the leader. It is asked again and again while these members want to leave.
+  Coordinator::Drainer drain = [](auto) { return Drain::complete; };
   // On the leader, with each heartbeat at which machines were judged.
   std::function<void(std::vector<standbys::Standing>)> on_standings = [](auto) {};
 };

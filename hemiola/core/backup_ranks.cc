@@ -1,18 +1,26 @@
 #include "hemiola/core/backup_ranks.h"
 
 #include <algorithm>
+#include <functional>
+#include <numeric>
 #include <utility>
 
 namespace hemiola {
 
+std::vector<uint64_t> failure_domains(std::span<const Member> members) {
+  std::vector<uint64_t> domains(members.size());
+  for (const auto level : {&FailureDomain::host, &FailureDomain::machine}) {
+    std::ranges::transform(members, domains.begin(), [&](auto& m) { return m.domain.*level; });
+    if (std::ranges::adjacent_find(domains, std::not_equal_to()) != domains.end()) return domains;
+  }
+  std::iota(domains.begin(), domains.end(), 0);
+  return domains;
+}
+
 std::vector<uint32_t> backup_ranks(std::span<const Member> members) {
   const auto nodes = static_cast<uint32_t>(members.size());
-  const bool has_one_host = std::ranges::all_of(
-      members, [&](const Member& m) { return m.domain.host == members[0].domain.host; });
-  const auto fail_together = [&](uint32_t a, uint32_t b) {
-    const FailureDomain &first = members[a].domain, &second = members[b].domain;
-    return has_one_host ? first.machine == second.machine : first.host == second.host;
-  };
+  const std::vector<uint64_t> domains = failure_domains(members);
+  const auto fail_together = [&](uint32_t a, uint32_t b) { return domains[a] == domains[b]; };
   std::vector<uint32_t> backups(nodes);
   for (uint32_t rank = 0; rank < nodes; ++rank) backups[rank] = (rank + 1) % nodes;
 

@@ -15,6 +15,10 @@
 
 namespace hemiola {
 
+// By rank, a number that is equal for members that fail together: their host if the job has
+// several, or else their machine if it has several, or else each its own.
+std::vector<uint64_t> failure_domains(std::span<const Member> members);
+
 // By rank, the rank of the backup node. A single member gets itself.
 std::vector<uint32_t> backup_ranks(std::span<const Member> members);
 

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <span>
+#include <string>
 
 #include "hemiola/unstable/core/check.h"
 
@@ -14,6 +15,7 @@ namespace hemiola {
 class NonFiniteValue : public Error {
  public:
   NonFiniteValue();
+  explicit NonFiniteValue(const std::string& text) : Error(text, ErrorCode::diverged) {}
 };
 
 // These throw NonFiniteValue.

@@ -83,6 +83,9 @@ struct Membership {
   }
 };
 
+// Whether the job could do without the rows of some members that want to leave.
+enum class Drain : uint8_t { complete, pending, impossible };
+
 // Decoding returns nullopt if the bytes are malformed, if a node occurs twice, or if the workers
 // are not numbered in the order of the members.
 Bytes encode_membership(const Membership& membership);

@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 42;
+inline constexpr uint16_t kWireVersion = 43;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -139,6 +139,16 @@ enum class Kind : uint16_t {
   state_received = 0x0538,    // the node has the whole state
   local_step_begun = 0x0540,  // a node begins a local step
   local_step_plan = 0x0541,   // the node's micro-batches in a local step
+  // Tables in exact steps (steps/rows/exchange.h).
+  row_plan = 0x0550,         // who holds which partition
+  row_authors = 0x0551,      // for each micro-batch, the node whose gradients count
+  copies_received = 0x0552,  // the node has the copies that the plan gives it
+  row_piece = 0x0553,        // a part of one of the next four
+  last_row_piece = 0x0554,
+  read_rows = 0x0555,
+  rows_read = 0x0556,
+  row_gradients = 0x0557,
+  partition_copy = 0x0558,
 
   // The performance record (record/state_machine.h).
   process_record = 0x0601,  // all measurements of one process

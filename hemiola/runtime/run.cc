@@ -74,12 +74,22 @@ void Table::prefetch(const Keys& keys, uint32_t steps) const {
 }
 std::vector<float> Table::values() const { return worker_->model.reads.values(id_); }
 
-std::vector<int64_t> KeySampler::draw(uint32_t count) const {
+std::vector<int64_t> KeySampler::draw(uint32_t count, std::optional<uint64_t> seed) const {
   std::vector<Key> keys(count);
-  worker_->slot.until_done([&](runtime::WorkerGeneration& generation) {
-    Parameters& parameters = generation.state->training();
-    if (count > 0) parameters.sample(parameters.prepare_sample(id_, count, 0, 1), keys);
-  });
+  if (seed) {
+    if (!distribution_)
+      distribution_ = std::make_shared<Distribution>(worker_->declared.samplers()[id_]);
+    Random random(mix(*seed, id_));
+    for (Key& key : keys) key = distribution_->draw(random);
+  } else if (worker_->declared.exact_steps()) {
+    throw Error(
+        "under exact steps draw() needs a seed, which depends on the step and the micro-batch");
+  } else {
+    worker_->slot.until_done([&](runtime::WorkerGeneration& generation) {
+      Parameters& parameters = generation.state->training();
+      if (count > 0) parameters.sample(parameters.prepare_sample(id_, count, 0, 1), keys);
+    });
+  }
   std::vector<int64_t> drawn;
   for (const Key key : keys) drawn.push_back(static_cast<int64_t>(key.value));
   return drawn;

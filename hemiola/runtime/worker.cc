@@ -25,7 +25,9 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id,
       slot(
           meter, [this] { declared.close(); },
           [this] { on_declared_(nullptr), boundaries.start(), same_job.start(); }),
-      on_declared_(std::move(on_declared)) {}
+      on_declared_(std::move(on_declared)) {
+  model.access.steps_done = [this] { return program.steps_done(); };
+}
 
 void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
   MeteredWorker::Port port(driver_port, meter);
@@ -157,12 +159,13 @@ void Worker::once(const std::function<void()>& action) {
 }
 
 void Worker::save() {
-  if (program.exists())
+  if (program.exists() && declared.tables().empty())
     throw Error("save() saves tables; write a model of exact steps yourself, in once()");
   boundaries.before_collective("save()");
   if (position.target()) return;
   Operations::Call call{.name = "save()", .values = {0}};  // whether any attempt has succeeded
   call.work = [&](WorkerGeneration& generation) {
+    program.require_finite();
     if (results.save_model(generation)) call.values[0] = 1;
   };
   results.note_save(!setup.config.saves_model || operations.run(call)[0] > 0);

@@ -82,7 +82,8 @@ class Worker {
   BlockLoops blocks{config, declared, slot, position, records, model, operations, boundaries, pass};
   StepLoop steps{config.sync, slot,  variables,  position,   program, model.borrowed,
                  meeting,     local, operations, boundaries, display};
-  MicroBatchLoop micro_batches{slot, records, program, meeting, local, boundaries, meter};
+  MicroBatchLoop micro_batches{slot,  records,      program,    meeting,
+                               local, model.pushes, boundaries, meter};
 
  private:
   // Runs the action of once(). Returns false, after a pause, if it has found the disk full.

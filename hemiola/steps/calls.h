@@ -15,6 +15,7 @@
 #include "hemiola/core/state_machine.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/state_transfer.h"
+#include "hemiola/table/store/row_targets.h"
 
 namespace hemiola::steps {
 
@@ -26,7 +27,8 @@ enum class Op : uint8_t {
   claim,
   report,
   answer,
-  take_share
+  take_share,
+  read_rows
 };
 
 struct StepCall : Call {
@@ -92,6 +94,20 @@ struct ClaimMicroBatch : StepCall {
 struct ReportMicroBatch : StepCall {
   ReportMicroBatch() : StepCall(Op::report) {}
   MicroBatchReport report;
+};
+
+// Reads rows as they are at the start of `step`. If the job is past that step, so that nothing
+// which the program computes can count, they get their initial values.
+struct ReadRows : StepCall {
+  struct Part {
+    TableId table;
+    std::span<const Key> keys;
+    table::RowTargets rows;  // without `positions`
+  };
+
+  ReadRows() : StepCall(Op::read_rows) {}
+  uint64_t step = 0;
+  std::vector<Part> parts;
 };
 
 // Waits until the leader has decided this node's share of a local step.

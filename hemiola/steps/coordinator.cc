@@ -20,8 +20,9 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
   for (NodeId node{0}; node.value < nodes_; ++node.value) {
     sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
     are_measured = are_measured && estimates.speed_of(node).settled() > 0;
+    if (rows_) rows_->on_speed(node, estimates.speed_of(node).settled(), now);
   }
-  sample_.is_untypical = !is_warm_ || audit_;
+  sample_.is_untypical = !is_warm_ || audit_ || (rows_ && rows_->is_copying());
   sample_.has_ended = has_ended;
   cluster_.on_step(sample_, now);
   if (!has_ended) return;
@@ -35,15 +36,16 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
 }
 
 Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
-                         std::vector<Member> members, ClusterLink cluster)
+                         const std::vector<Member>& members, ClusterLink cluster)
     : options_(options),
       accumulator_(accumulator),
       nodes_(static_cast<uint32_t>(members.size())),
       cluster_(std::move(cluster)),
-      jury_(std::move(members), options.only_warns),
+      jury_(members, options.only_warns),
       scheduler_(nodes_, options.tuning.time_between_assignments),
       sample_{.nodes = std::vector<NodeSpeed>(nodes_)} {
   cluster_.defer_departures(true);
+  if (!options.tables.empty()) rows_.emplace(options, members);
 }
 
 void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) {
@@ -52,7 +54,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     case Kind::step_status:
       statuses_.emplace_back(message.from, decode<StepStatus>(message.body));
       last_audit_ = now;
-      if (statuses_.size() == nodes_) resume(out);
+      if (statuses_.size() == nodes_) resume(now, out);
       return;
     case Kind::arrival:
       on_arrival(message.from, decode<Arrival>(message.body), now, out);
@@ -82,7 +84,11 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     case Kind::sum_discarded:
       on_sum_discarded(message.from, now);
       break;
+    case Kind::copies_received:
+      return rows_.value().on_copies_received(now);
     case Kind::has_result: {
+      if (rows_) on_row_result(message.from, decode<RowResult>(message.body), out);
+      if (has_failed_) return;
       const uint32_t needed = options_.tuning.sabotage == Sabotage::commits_early ? 1 : nodes_;
       if (outcome_ && ++nodes_with_result_ == needed) commit(now, out);
       break;
@@ -98,7 +104,7 @@ void Coordinator::on_timer(Instant now, Outbox& out) {
   advance(now, out);
 }
 
-void Coordinator::resume(Outbox& out) {
+void Coordinator::resume(Instant now, Outbox& out) {
   const auto progress_of = [](const auto& entry) {
     const StepStatus& status = entry.second;
     return std::tuple(status.has_model, status.open.step, status.open.repeats);
@@ -114,9 +120,15 @@ void Coordinator::resume(Outbox& out) {
   for (auto& entry : statuses_) {
     if (!entry.second.has_model) meeting_.set_lacks_model(entry.first);
     needs_audit_ = needs_audit_ || entry.second.needs_audit;
+    if (rows_) {
+      rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
+      rows_->on_speed(entry.first, entry.second.micro_batch_seconds, now);
+    }
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
   }
+  if (auto failure = rows_ ? rows_->resume(now, out) : std::nullopt)
+    return fail(std::move(*failure), out);
   resume_planning(out);
   statuses_.clear();
   cluster_.defer_departures(!meeting_.all_have_model());
@@ -181,7 +193,7 @@ void Coordinator::open_scheduler(Instant now) {
 }
 
 void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
-  claim.accepted = scheduler_.claim(node, claim, now);
+  claim.accepted = !second_opinions_.is_suspect(node) && scheduler_.claim(node, claim, now);
   if (claim.ends_lease) return;
   if (options_.tuning.sabotage == Sabotage::accepts_duplicates) {
     claim.accepted = claim.step == open_.step && !outcome_;
@@ -190,7 +202,9 @@ void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
 }
 
 void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
-  require_well_formed(report.largest.size() == options_.tensors.size());
+  const size_t tensors = options_.tensors.size();
+  require_well_formed(report.largest.size() == tensors || (report.largest.size() == tensors + 1 &&
+                                                           report.largest.back() == kNotFinite));
   const uint32_t index = report.index;
   reports_[index] = {std::move(report), sender};
 }
@@ -277,7 +291,7 @@ StepOutcome Coordinator::outcome_of_reports() const {
     for (size_t i = 0; i < report.values.size() && report.weight > 0; ++i) {
       totals.values[i] += report.weight * report.values[i];
     }
-    for (size_t tensor = 0; tensor < report.largest.size(); ++tensor) {
+    for (size_t tensor = 0; tensor < outcome.largest.size(); ++tensor) {
       outcome.largest[tensor] = std::max(outcome.largest[tensor], report.largest[tensor]);
     }
   }
@@ -297,15 +311,7 @@ void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
     if (has_fallen || !open_.ranges[tensor].fits(largest, outcome.micro_batches))
       out_of_range = tensor;
   }
-  if (!out_of_range) {
-    send_to_all(Kind::begin_sum, encode(outcome), out);
-    sample_.work = {.micro_batches = outcome.micro_batches,
-                    .bytes = accumulator_.traffic(outcome),
-                    .is_warm_start = options_.local_work.overlaps,
-                    .is_compressed = accumulator_.is_compressed()};
-    outcome_ = std::move(outcome);
-    return report_step(scheduler_, false, now);
-  }
+  if (!out_of_range) return begin_sum(std::move(outcome), now, out);
   out.log(Level::info,
           fmt::format("step {} is repeated, because `{}` needs a different fixed-point range",
                       open_.step + 1, options_.tensors[*out_of_range].name));
@@ -319,8 +325,39 @@ void Coordinator::begin_sum_or_repeat(Instant now, Outbox& out) {
   assign_again(now);
 }
 
+void Coordinator::begin_sum(StepOutcome outcome, Instant now, Outbox& out) {
+  RowAuthors authors{{}, outcome.totals.weight};
+  double row_bytes = 0;
+  for (const auto& [index, report] : reports_) {
+    authors.nodes.push_back(report.sender);
+    row_bytes += static_cast<double>(report.row_bytes);
+  }
+  if (rows_) send_to_all(Kind::row_authors, encode(authors), out);
+  send_to_all(Kind::begin_sum, encode(outcome), out);
+  // A row is read once, and its gradient goes to each holder.
+  const double row_traffic = row_bytes * (1 + options_.copies) / std::max(nodes_, 2u);
+  sample_.work = {.micro_batches = outcome.micro_batches,
+                  .bytes = accumulator_.traffic(outcome) + row_traffic,
+                  .is_warm_start = options_.local_work.overlaps,
+                  .is_compressed = accumulator_.is_compressed()};
+  outcome_ = std::move(outcome);
+  report_step(scheduler_, false, now);
+}
+
+void Coordinator::on_row_result(NodeId node, const RowResult& result, Outbox& out) {
+  const std::optional<NodeId> other = rows_->on_result(node, result);
+  if (!other) return;
+  const std::string why = fmt::format(
+      "{} and {} have different copies of some rows after {} steps, so one of them is faulty; test "
+      "their memory, and resume from an earlier checkpoint without that machine",
+      jury_.name_of(node), jury_.name_of(*other), open_.step);
+  if (options_.only_warns) return jury_.warn_of(node, why, out);
+  fail({why, ErrorCode::disputed}, out);
+}
+
 void Coordinator::commit(Instant now, Outbox& out) {
   report_step(scheduler_, true, now);
+  if (rows_) rows_->commit(now, out);
   for (size_t tensor = 0; tensor < open_.ranges.size(); ++tensor) {
     open_.ranges[tensor] = open_.ranges[tensor].after(outcome_->largest[tensor]);
   }

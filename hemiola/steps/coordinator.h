@@ -19,6 +19,7 @@
 #include "hemiola/steps/local_planner.h"
 #include "hemiola/steps/meeting.h"
 #include "hemiola/steps/options.h"
+#include "hemiola/steps/rows/planner.h"
 #include "hemiola/steps/scheduler.h"
 #include "hemiola/steps/second_opinions.h"
 
@@ -36,15 +37,19 @@ struct ClusterLink {
 class Coordinator {
  public:
   // The first two arguments must outlive this.
-  Coordinator(const Options& options, const Accumulator& accumulator, std::vector<Member> members,
-              ClusterLink cluster);
+  Coordinator(const Options& options, const Accumulator& accumulator,
+              const std::vector<Member>& members, ClusterLink cluster);
 
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_timer(Instant now, Outbox& out);
+  // See RowPlanner::drain(). REQUIRES: departures are not deferred.
+  Drain drain(std::span<const NodeId> nodes) {
+    return rows_ ? rows_->drain(nodes) : Drain::complete;
+  }
 
  private:
   // Continues the training from the statuses of all nodes.
-  void resume(Outbox& out);
+  void resume(Instant now, Outbox& out);
   void resume_planning(Outbox& out);
   void on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out);
   void on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out);
@@ -61,6 +66,8 @@ class Coordinator {
   StepOutcome outcome_of_reports() const;
   // The step is repeated with new ranges if a gradient did not fit its range or the grid.
   void begin_sum_or_repeat(Instant now, Outbox& out);
+  void begin_sum(StepOutcome outcome, Instant now, Outbox& out);
+  void on_row_result(NodeId node, const RowResult& result, Outbox& out);
   void commit(Instant now, Outbox& out);
   // Completes sample_ with the estimates of the scheduler or the planner, and passes it on.
   void report_step(const auto& estimates, bool has_ended, Instant now);
@@ -71,6 +78,7 @@ class Coordinator {
   const Accumulator& accumulator_;  // of this node, for its grid
   const uint32_t nodes_;
   const ClusterLink cluster_;
+  std::optional<RowPlanner> rows_;  // if the job has tables
   Jury jury_;
   Meeting meeting_{jury_};
   SecondOpinions second_opinions_{jury_};

@@ -1,2 +1,2 @@
-hemiola_folder(steps kernels core)
+hemiola_folder(steps table kernels core)
 hemiola_simd(steps)

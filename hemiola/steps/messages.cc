@@ -14,10 +14,11 @@ OpenStep OpenStep::read(Reader& in) {
 
 void MicroBatchReport::write(Writer& out) const {
   out.put(index).put(examples).put(weight).put_all<double>(values).put_all<Exponent>(largest);
+  out.put(row_bytes);
 }
 MicroBatchReport MicroBatchReport::read(Reader& in) {
-  return {in.get<uint32_t>(), in.get<uint64_t>(), in.get<double>(), in.get_all<double>(),
-          in.get_all<Exponent>()};
+  return {in.get<uint32_t>(),   in.get<uint64_t>(),     in.get<double>(),
+          in.get_all<double>(), in.get_all<Exponent>(), in.get<uint64_t>()};
 }
 
 void MicroBatchesAdded::write(Writer& out) const {
@@ -36,11 +37,12 @@ void StepStatus::write(Writer& out) const {
   out.put(has_model);
   open.write(out);
   MicroBatchesAdded{added}.write(out);
-  out.put(planning).put(micro_batch_seconds).put(needs_audit);
+  out.put(planning).put(micro_batch_seconds).put(needs_audit).put(rows);
 }
 StepStatus StepStatus::read(Reader& in) {
   return {in.get<bool>(),          OpenStep::read(in), MicroBatchesAdded::read(in).reports,
-          in.get<LocalPlanning>(), in.get<double>(),   in.get<bool>()};
+          in.get<LocalPlanning>(), in.get<double>(),   in.get<bool>(),
+          in.get<RowStatus>()};
 }
 
 void Arrival::write(Writer& out) const {

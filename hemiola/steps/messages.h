@@ -1,6 +1,6 @@
-// The messages of exact and local steps, except those in chunked_sum.h, machines.h, opinion.h and
-// state_transfer.h. They travel over reliable streams. A NodeId here is a rank. decode() throws
-// Error for a malformed body.
+// The messages of exact and local steps, except those in chunked_sum.h, machines.h, opinion.h,
+// state_transfer.h and rows/. They travel over reliable streams. A NodeId here is a rank. decode()
+// throws Error for a malformed body.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include "hemiola/exact_steps.h"
 #include "hemiola/steps/fixed_point.h"
 #include "hemiola/steps/opinion.h"
+#include "hemiola/steps/rows/messages.h"
 
 namespace hemiola::steps {
 
@@ -39,7 +40,10 @@ struct MicroBatchReport {
   double weight = 0;  // its weight in the step's weighted means of gradients and of `values`
   // Numbers of which the program wants the mean, such as the loss.
   std::vector<double> values;
-  std::vector<Exponent> largest;  // by tensor
+  // By tensor. One more element, kNotFinite, follows if the gradient of a table's row is not
+  // finite.
+  std::vector<Exponent> largest;
+  uint64_t row_bytes = 0;  // of the rows' gradients
 
   void write(Writer& out) const;
   static MicroBatchReport read(Reader& in);
@@ -68,6 +72,7 @@ struct StepStatus {
   LocalPlanning planning;
   double micro_batch_seconds = 0;  // as far as they are known
   bool needs_audit = false;        // it has had none, or its last one was interrupted
+  RowStatus rows = {};
 
   void write(Writer& out) const;
   static StepStatus read(Reader& in);
@@ -210,9 +215,9 @@ struct LocalStepPlan {
   static LocalStepPlan read(Reader& in);
 };
 
-// Kind::proceed (leader -> node, answering an Arrival), Kind::has_result and Kind::state_received
-// (both node -> leader) have no body, nor have Kind::discard_sum and its answer
-// Kind::sum_discarded. Kind::convictions (leader -> all) is in core/conviction.h.
+// Kind::proceed (leader -> node, answering an Arrival), Kind::state_received and
+// Kind::copies_received (both node -> leader) have no body, nor have Kind::discard_sum and its
+// answer Kind::sum_discarded. Kind::convictions (leader -> all) is in core/conviction.h.
 
 void require_well_formed(bool is_valid);
 

@@ -1,5 +1,6 @@
 #include "hemiola/steps/node_steps.h"
 
+#include <algorithm>
 #include <bit>
 #include <limits>
 
@@ -17,16 +18,27 @@ std::span<const float> DeviceSum::dither() { return steps::dither_table(); }
 namespace hemiola::steps {
 
 const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
-                                       const Contribution& what) {
+                                       const Contribution& what,
+                                       std::vector<RowGradient> row_gradients) {
   if (!added.empty() && what.device != device) {
     throw Error("a worker's contributions to one step must all have the same `device`");
   }
   device = what.device;
   const double weight = what.weight_in_mean();
-  return added.emplace_back(
+  MicroBatchReport& report = added.emplace_back(
       index, what.examples, weight, what.values,
       device ? add_on_device(what, weight, index, micro_batches)
              : accumulator.add(what.tensors, weight, open, index, micro_batches));
+  if (!rows) return report;
+  if (weight == 0) row_gradients.clear();
+  for (RowGradient& gradient : row_gradients) {
+    gradient.scale(static_cast<float>(weight));
+    report.row_bytes += gradient.keys.size() * sizeof(Key) + gradient.values.size() * sizeof(float);
+  }
+  if (!std::ranges::all_of(row_gradients, &RowGradient::is_finite))
+    report.largest.push_back(kNotFinite);
+  added_rows.push_back({index, std::move(row_gradients)});
+  return report;
 }
 
 std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double weight,

@@ -16,10 +16,16 @@
 #include "hemiola/steps/accumulator.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/options.h"
+#include "hemiola/steps/rows/held_rows.h"
 #include "hemiola/steps/speed_estimate.h"
 #include "hemiola/steps/state_transfer.h"
 
 namespace hemiola::steps {
+
+struct AddedRows {
+  uint32_t index = 0;                  // of the micro-batch
+  std::vector<RowGradient> gradients;  // times its weight
+};
 
 struct NodeSteps {
   NodeSteps(Options its_options, Host its_host)
@@ -27,18 +33,22 @@ struct NodeSteps {
         host(std::move(its_host)),
         accumulator(options, host.memory.get()) {
     open.ranges.resize(options.tensors.size());
+    if (!options.tables.empty()) rows.emplace(options);
   }
   NodeSteps(const NodeSteps&) = delete;
 
-  const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what);
+  const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what,
+                              std::vector<RowGradient> row_gradients);
 
   const Options options;
   const Host host;
   Accumulator accumulator;
+  std::optional<HeldRows> rows;  // if the job has tables
 
   // The program has an up-to-date copy of the model, or will get it from `snapshot`.
   bool has_model = false;
   bool is_receiving_state = false;
+  bool starts_from_saved_model = false;  // whose weights are in ExactModel::averaged
   // Kept until the program loads it.
   std::optional<Snapshot> snapshot;
 
@@ -56,6 +66,7 @@ struct NodeSteps {
 
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
+  std::vector<AddedRows> added_rows;    // the same, if the job has tables
   std::shared_ptr<DeviceSum> device;    // has the sum of `added` instead, if it is set
   bool waits_for_device = false;        // for the hang detector
   // Set while the accumulator has the whole result of the open step.

@@ -72,7 +72,8 @@ AuditAnswer AuditAnswer::read(Reader& in) {
   return {Opinion::read(in), in.get_all<Exponent>(), in.get<bool>(), in.get<Duration>()};
 }
 
-AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors) {
+AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors,
+                       std::span<const RowGradient> rows) {
   const auto weight = static_cast<float>(contribution.weight_in_mean());
   // The loss tells two gradients apart even if both have overflowed.
   const double loss = contribution.values.empty() ? 0 : contribution.values[0];
@@ -84,6 +85,13 @@ AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedT
     answer.largest.push_back(largest_exponent(values, tensors[t].averaged ? weight : 1));
     if (tensors[t].averaged) add_to_sketch(values, t, answer.opinion.sketch);
   }
+  for (const RowGradient& gradient : rows) {
+    const std::span<const float> values = gradient.values;
+    answer.opinion.hash = mix(answer.opinion.hash, hash_bytes(std::as_bytes(values)));
+    add_to_sketch(values, tensors.size() + gradient.table.value, answer.opinion.sketch);
+  }
+  if (weight != 0 && !std::ranges::all_of(rows, &RowGradient::is_finite))
+    answer.largest.push_back(kNotFinite);
   return answer;
 }
 

@@ -9,6 +9,7 @@
 #include "hemiola/core/wire.h"
 #include "hemiola/exact_steps.h"
 #include "hemiola/steps/fixed_point.h"
+#include "hemiola/steps/rows/messages.h"
 
 namespace hemiola::steps {
 
@@ -43,7 +44,8 @@ struct AuditAnswer {
 };
 
 // Fills in the hash, `largest` and the sketch, which is a count sketch (Charikar et al., 2002) of
-// the averaged tensors.
-AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors);
+// the averaged tensors and the rows.
+AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors,
+                       std::span<const RowGradient> rows = {});
 
 }  // namespace hemiola::steps

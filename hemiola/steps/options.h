@@ -10,6 +10,7 @@
 #include "hemiola/core/step_sample.h"
 #include "hemiola/core/types.h"
 #include "hemiola/exact_steps.h"
+#include "hemiola/table/options/options.h"
 
 namespace hemiola::steps {
 
@@ -39,6 +40,15 @@ enum class Sabotage : uint8_t {
   offers_slice_early,       // neighbours copy a slice that is not complete
   finishes_before_readers,  // a node does not wait until its slice has been copied
   hides_failed_mapping,     // a node that cannot read a neighbour's memory stays in its machine
+  // With tables:
+  answers_early,               // a holder answers a read before it has applied the previous step
+  answers_late,                // or after it has applied the reader's step
+  reports_before_gradients,    // a holder's result does not wait for all gradients of its rows
+  forgets_to_resend,           // gradients are not sent again in a new generation
+  sums_stale_gradients,        // those of a step's earlier attempts count too
+  drops_update_before_resume,  // although another node may have committed it
+  sums_in_order_of_arrival,
+  forgets_push_counts,  // a partition is copied without them
 };
 
 // Tests change these values, so that a small job behaves like a large one.
@@ -53,6 +63,10 @@ struct Tuning {
   // nodes there are.
   Duration time_between_assignments = microseconds(300);
   double audit_budget = 0.01;  // the share of its time that the slowest node may spend on audits
+  size_t row_piece_bytes = size_t{1} << 20;  // in a message of tables
+  // See rows/planner.h. The size of the rounds adapts, but not to a time below `shortest_round`.
+  size_t first_round_bytes = size_t{4} << 20;
+  Duration shortest_round = milliseconds(50);
   Sabotage sabotage = Sabotage::none;
 };
 
@@ -68,6 +82,8 @@ struct Options {
   // Of the averaging scheme, for local steps.
   StepWork local_work = {.kind = StepWork::Kind::local};
   Rounds rounds = Rounds::need_nobody;
+  std::vector<TableOptions> tables = {};
+  uint32_t copies = 1;  // of each row
 };
 
 // What the driver provides for the all-reduce.

@@ -16,9 +16,9 @@ constexpr uint64_t kStepsBetweenStrikes = 8;  // at most
 
 // Another dropout mask may give a somewhat smaller value, and a NaN may show in other tensors.
 bool SecondOpinions::Doubt::is_shared_by(const AuditAnswer& answer) const {
-  require_well_formed(tensor < answer.largest.size());
-  return std::ranges::max(answer.largest) == kNotFinite ||
-         answer.largest[tensor] >= reported - Range::kHeadroom / 2;
+  return std::ranges::count(answer.largest, kNotFinite) > 0 ||
+         (tensor < answer.largest.size() &&
+          answer.largest[tensor] >= reported - Range::kHeadroom / 2);
 }
 
 bool SecondOpinions::confirm(const OpenStep& open, const std::map<uint32_t, SentReport>& reports,

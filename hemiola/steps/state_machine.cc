@@ -18,6 +18,7 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
       transfer_(self, steps.options.tuning),
       failure_(steps.exclusion) {
   steps.is_receiving_state = false;
+  if (steps.rows) rows_.emplace(steps, self, static_cast<uint32_t>(members.size()));
   if (self == kLeader)
     coordinator_.emplace(steps.options, steps.accumulator, members, std::move(cluster));
 }
@@ -35,6 +36,8 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
       if (download_.on_timer(now, out)) begin_all_reduce(now, out);
     } else if (fired->tag == ChunkedSum::kTimerTag) {
       sum_.on_timer(now, out);
+    } else if (fired->tag == RowExchange::kTimerTag) {
+      rows_->on_timer(now, out);
     } else if (coordinator_) {
       coordinator_->on_timer(now, out);
     }
@@ -43,14 +46,19 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
       sum_.start(out);
       send_status(out);
     }
-    if (std::holds_alternative<JobOver>(*notice)) call_ = nullptr;
+    if (std::holds_alternative<JobOver>(*notice)) {
+      call_ = nullptr;
+      if (rows_) rows_->abandon_read();
+    }
   }
 
   keep_received_state(out);
-  if (sum_.take_finished()) report_result(out);
+  report_result_if_complete(out);
+  const bool can_serve = knows_open_step_ && (!rows_ || rows_->is_ready());
   if (call_ && failure_) {
+    if (rows_) rows_->abandon_read();
     out.complete(*std::exchange(call_, nullptr), failure_->why, failure_->code);
-  } else if (call_ && knows_open_step_ && serve(*call_, now, out)) {
+  } else if (call_ && can_serve && serve(*call_, now, out)) {
     out.complete(*std::exchange(call_, nullptr));
   }
   streams_.send_all(self_, first_send, out);
@@ -60,6 +68,7 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
 void StepStateMachine::send_status(Outbox& out) {
   StepStatus status{steps_.has_model,       steps_.open,       steps_.added, steps_.planning,
                     steps_.speed.settled(), steps_.needs_audit};
+  if (steps_.rows) status.rows = steps_.rows->status();
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
 }
@@ -67,7 +76,7 @@ void StepStateMachine::send_status(Outbox& out) {
 void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   switch (message.kind) {
     case Kind::open_step:
-      return on_open_step(decode<OpenStep>(message.body));
+      return on_open_step(decode<OpenStep>(message.body), now, out);
     case Kind::proceed:
       may_proceed_ = true;
       return;
@@ -108,6 +117,11 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::slice_ready:
     case Kind::slice_copied:
       return sum_.on_message(message, now, out);
+    case Kind::row_plan:
+    case Kind::row_authors:
+    case Kind::row_piece:
+    case Kind::last_row_piece:
+      return rows_.value().on_message(message, out);
     case Kind::send_state:
       state_request_ = decode<SendState>(message.body);
       return require_well_formed(!state_request_->to.empty());
@@ -127,8 +141,9 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
   }
 }
 
-void StepStateMachine::on_open_step(OpenStep open) {
+void StepStateMachine::on_open_step(OpenStep open, Instant now, Outbox& out) {
   require_well_formed(open.ranges.size() == steps_.options.tensors.size());
+  if (open.step > steps_.open.step && steps_.rows) steps_.rows->commit(steps_.open.step);
   if (open.step > steps_.open.step && steps_.uncommitted) {
     steps_.committed = *steps_.uncommitted;
     steps_.accumulator.commit(steps_.committed);
@@ -145,11 +160,13 @@ void StepStateMachine::on_open_step(OpenStep open) {
   steps_.open = std::move(open);
   assignment_.reset();
   knows_open_step_ = true;
+  if (rows_) rows_->on_open_step(now, out);
 }
 
 void StepStateMachine::clear_sum() {
   steps_.accumulator.clear();
   steps_.added.clear();
+  steps_.added_rows.clear();
   steps_.uncommitted.reset();
 }
 
@@ -163,15 +180,20 @@ void StepStateMachine::on_begin_sum(StepOutcome outcome, Instant now, Outbox& ou
   } else if ((is_alone_ && !steps_.accumulator.is_compressed()) ||
              steps_.options.tuning.sabotage == Sabotage::never_downloads) {
     outcome_of_sum_.totals.is_on_device = true;
-    report_result(out);
+    has_sum_ = true;
   } else {
     download_.begin(now, out);
   }
 }
 
-void StepStateMachine::report_result(Outbox& out) {
+// The rows are summed as soon as their gradients are there, which may be during the all-reduce.
+void StepStateMachine::report_result_if_complete(Outbox& out) {
+  has_sum_ = sum_.take_finished() || has_sum_;
+  if (rows_ && !rows_->sum_gradients(out)) return;
+  if (!std::exchange(has_sum_, false)) return;
   steps_.uncommitted = std::move(outcome_of_sum_);
-  out.send(kLeader, Kind::has_result, {});
+  out.send(kLeader, Kind::has_result,
+           rows_ ? encode(steps_.rows->result_of(steps_.open.step)) : Bytes());
 }
 
 void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
@@ -241,7 +263,10 @@ bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
       return serve_claim(static_cast<ClaimMicroBatch&>(call), now, out);
     case Op::take_share:
       return serve_share(static_cast<TakeShare&>(call), now, out);
+    case Op::read_rows:
+      return rows_->serve(static_cast<ReadRows&>(call), out);
     case Op::report:
+      if (rows_) rows_->send_gradients(steps_.added_rows.back(), out);
       unreported_.reports.push_back(static_cast<ReportMicroBatch&>(call).report);
       if (!lease_.covers_current()) send_reports(out);
       return true;

@@ -13,6 +13,8 @@
 //   4. When all nodes have the result, the leader *opens* the next step, which commits this one.
 //      Only then do the programs see the result.
 //
+// Tables follow the same steps (rows/exchange.h).
+//
 // Points 3 and 4 need nothing from the programs, so one that is still busy with a duplicated
 // micro-batch delays nobody. Local steps use none of the four: the leader only sends plans
 // (local_planner.h), and programs announce their arrival only at collective operations.
@@ -33,6 +35,7 @@
 #include "hemiola/steps/coordinator.h"
 #include "hemiola/steps/lease.h"
 #include "hemiola/steps/node_steps.h"
+#include "hemiola/steps/rows/exchange.h"
 #include "hemiola/steps/sum_download.h"
 
 namespace hemiola::steps {
@@ -44,15 +47,19 @@ class StepStateMachine : public StateMachine {
                    ClusterLink cluster);
 
   void on(Event& event, Instant now, Outbox& out) override;
+  // On the leader: see Coordinator::drain().
+  Drain drain(std::span<const NodeId> nodes) {
+    return coordinator_ ? coordinator_->drain(nodes) : Drain::pending;
+  }
 
  private:
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
-  void on_open_step(OpenStep open);
+  void on_open_step(OpenStep open, Instant now, Outbox& out);
   void clear_sum();
   void on_begin_sum(StepOutcome outcome, Instant now, Outbox& out);
   void begin_all_reduce(Instant now, Outbox& out);
-  void report_result(Outbox& out);
+  void report_result_if_complete(Outbox& out);
   void on_assignment(Assignment assignment, Instant now);
   void on_lease_revoked(Outbox& out);
   void send_reports(Outbox& out);
@@ -76,6 +83,8 @@ class StepStateMachine : public StateMachine {
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;
   StepOutcome outcome_of_sum_;
+  bool has_sum_ = false;  // and has not reported its result yet
+  std::optional<RowExchange> rows_;
   StateTransfer transfer_;
   std::optional<Snapshot> received_;
 

@@ -98,6 +98,7 @@ bool Checkpoints::wait_until_written(const Place& place, WorkerPort& port, const
   const bool is_leader = port.worker().value == 0;
   if (acts_for_node && !is_leader) background_.wait();
   const bool failed = sum({acts_for_node && part_failed_ ? 1.0 : 0.0})[0] > 0;
+  others_may_write_ = false;
   if (is_leader && (failed || short_timeout_)) short_timeout_ = parts_lost_ = true;
   if (is_leader) background_.wait();
   return sum({acts_for_node && was_full_ ? 1.0 : 0.0})[0] > 0;
@@ -113,7 +114,7 @@ bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) cons
 }
 
 Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, const Sum& sum) {
-  // The values are the checkpoint's number, whether a node is still writing, whether a node's
+  // The values are the checkpoint's number, how many nodes are still writing, whether a node's
   // last part has failed, and whether the folder was created.
   std::vector<double> own(4);
   const bool is_leader = acts_for_node && point.tables.place().self.value == 0;
@@ -127,7 +128,8 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, con
   }
   if (acts_for_node) own[1] = background_.idle() ? 0 : 1;
   if (acts_for_node) own[2] = part_failed_.exchange(false) ? 1 : 0;
-  const auto sums = sum(std::move(own));
+  const auto sums = sum(own);
+  if (is_leader && sums[1] == own[1]) others_may_write_ = false;
   if (is_leader && sums[2] > 0) short_timeout_ = parts_lost_ = true;
   const Next next{static_cast<uint32_t>(sums[0]), sums[3] > 0};
   if (sums[1] == 0) return next;
@@ -196,6 +198,7 @@ bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, 
   } else {
     if (writing) background_.post([this, writing](const auto&) { end_of_writing(*writing); });
     sum({});
+    others_may_write_ = point.shards != nullptr;
   }
   return true;
 }
@@ -215,6 +218,7 @@ void Checkpoints::write_in_no_virtual_time(Writing* writing, const Sum& sum) {
 
 std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, WorkerPort& port,
                                                           const Sum& sum) {
+  if (point.shards) return point.shards();
   if (!point.replicas) {
     auto contents = tables_at_rest(point.tables, port, sum);
     if (!contents && port.worker().value == 0) {
@@ -243,6 +247,7 @@ std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& po
   if (point.program_state && place.self.value == 0) program_state = point.program_state();
   if (program_state) require_valid_state_file(program_state->file);
   short_timeout_ = parts_lost_ = was_full_ = false;
+  others_may_write_ = false;
   begun_.push_back(sequence);
   auto writing = std::make_shared<Writing>();
   Manifest& manifest = writing->manifest;
@@ -259,6 +264,9 @@ std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& po
   writing->path = path_of(sequence);
   writing->last = point.last;
   writing->node = place.self.value;
+  // This may wait for the background thread, so it must not queue behind frozen shards.
+  if (program_state)
+    writing->program_files.emplace(writing->path, *program_state, store_, background_);
   for (size_t i = 0; i < contents.size(); ++i) {
     const std::string name = manifest.averages ? replicas_name(writing->node)
                                                : shard_name(manifest.tables[i].name, writing->node);
@@ -266,8 +274,6 @@ std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& po
     writing->files.push_back(std::make_shared<ShardFile>(writing->path + "/" + name, store_));
     ShardFile::send(writing->files[i], contents[i], background_);
   }
-  if (program_state)
-    writing->program_files.emplace(writing->path, *program_state, store_, background_);
   return writing;
 }
 
@@ -345,18 +351,20 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
                               short_timeout_ ? "" : "; all nodes must see this folder"));
     }
     std::this_thread::sleep_for(poll);
+    if (short_timeout_) waited_with_short_timeout += poll;
+    if (others_may_write_) continue;
     if (waited < kWarnAfter && waited + poll >= kWarnAfter) {
       log_(Level::warning, fmt::format("waiting 10 s for node {} to write its part of {}", node,
                                        name_of(writing.manifest)));
     }
     waited += poll;
-    if (short_timeout_) waited_with_short_timeout += poll;
   }
   return parse_manifest(text_in(path), path, true);
 }
 
 void Checkpoints::finish(bool ok) {
   if (!ok) short_timeout_ = true;
+  others_may_write_ = false;
   background_.wait();
 }
 

@@ -2,7 +2,7 @@
 //
 //   1. The nodes agree on the checkpoint's number, and node 0 creates its folder.
 //   2. Each node copies its state into buffers, and training continues. If the state exceeds the
-//      buffers, this waits for the disk.
+//      buffers, this waits for the disk. The tables of exact steps are frozen instead of copied.
 //   3. In the background, each node syncs its *part*: its shards, and then a partial manifest.
 //   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
 //      the checkpoint. Only then does it remove older checkpoints.
@@ -75,6 +75,8 @@ class Checkpoints {
     // If set, the first worker of node 0 calls it when a checkpoint is taken. The byte ranges must
     // stay valid until take_if_due() returns.
     std::function<ProgramState()> program_state;
+    // If set, it returns this node's shards in place of `tables`.
+    std::function<Contents()> shards;
   };
   using Sum = WorkerSum;
   // This is a collective. REQUIRES: no worker trains, all updates have been applied to the tables,
@@ -93,7 +95,9 @@ class Checkpoints {
   }
 
   // Makes node 0 use the short timeout for the current parts, since a failed node's never arrives.
-  void on_membership_change() { short_timeout_ = true; }
+  void on_membership_change(bool all_stay) {
+    if (!all_stay || !others_may_write_) short_timeout_ = true;
+  }
   // Waits for the checkpoint being written when the run ends, with the short timeout unless `ok`.
   void finish(bool ok);
 
@@ -159,7 +163,9 @@ class Checkpoints {
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
   std::atomic<bool> part_failed_{false};    // this node's part has failed since the last agree()
   std::atomic<bool> short_timeout_{false};  // see on_membership_change()
-  std::atomic<bool> parts_lost_{false};     // missing parts will never arrive
+  // Shards that are written during training take any time, so the timeout waits for their end.
+  std::atomic<bool> others_may_write_{false};
+  std::atomic<bool> parts_lost_{false};  // missing parts will never arrive
   // Whether the latest checkpoint failed because the disk was full, and whether the run's final one
   // is complete.
   std::atomic<bool> was_full_{false}, has_last_{false};

@@ -135,7 +135,8 @@ struct CheckpointedJob {
                                  .tables = *sets[n],
                                  .examples = 10,  // in a pass
                                  .epochs = [&] { return records; },
-                                 .program_state = program_state};
+                                 .program_state = program_state,
+                                 .shards = shards};
         checkpoints[n]->take_if_due(point, port,
                                     [&](auto own) { return all_reduce.sum(std::move(own)); });
       });
@@ -153,6 +154,7 @@ struct CheckpointedJob {
   CheckpointOptions options;
   std::vector<std::unique_ptr<TableSet>> sets;  // by node
   std::function<ProgramState()> program_state;
+  std::function<Checkpoints::Contents()> shards;
   std::mutex mutex;  // guards logged and saved
   std::vector<std::string> logged;
   std::vector<std::string> saved;  // the folders of the checkpoints that were reported as saved

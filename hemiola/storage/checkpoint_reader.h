@@ -56,6 +56,9 @@ class CheckpointReader {
   // Visits one partition of a sparse table, always in the same order. Throws Error if a key occurs
   // twice or is in the wrong partition.
   void each_in_partition(TableId table, uint32_t partition, const RowSource::Visit& visit) const;
+  std::vector<uint64_t> push_counts(TableId table, uint32_t partition) const {
+    return tables_[table.value].rows->push_counts(partition);
+  }
 
   // REQUIRES: manifest().averages.
   void replica_row(WorkerId worker, TableId table, Key key, std::span<float> row) const;

@@ -287,6 +287,35 @@ TEST(Checkpoint, The_number_of_an_abandoned_checkpoint_is_not_reused) {
   EXPECT_EQ(newest(folder.path("c"))->manifest.sequence, 2U);
 }
 
+TEST(Checkpoint, A_part_that_is_written_during_training_outlasts_the_timeouts_and_a_join) {
+  const TempFolder folder;
+  test::DiskWithOwnRename store;
+  std::atomic<bool> has_joined = false;
+  store.replacement = [&](const std::string& from, const std::string& to) {
+    has_joined.wait(false);
+    if (to.ends_with("plain.1.safetensors"))
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    return disk().rename(from, to);
+  };
+  CheckpointedJob job(
+      folder.path("c"), 2, store,
+      {.every = {.epochs = 1}, .part_timeout_seconds = 0.01, .short_part_timeout_seconds = 0.01});
+  job.shards = [] {
+    Checkpoints::Contents empty;
+    const JobData data = CheckpointedJob::data();
+    for (const auto& table : data.tables)
+      empty.emplace_back(table.spec, std::vector<PartitionView>());
+    return empty;
+  };
+  job.epoch();
+  job.checkpoints[0]->on_membership_change(true);
+  has_joined = true;
+  has_joined.notify_all();
+  job.checkpoints[1]->finish(true);
+  job.checkpoints[0]->finish(true);
+  EXPECT_EQ(job.saved.size(), 1U);
+}
+
 // A node that cannot upload a shard to the leader keeps it, and its smaller files may still arrive.
 TEST(Checkpoint, A_checkpoint_that_lacks_a_shard_does_not_replace_the_previous_one) {
   const TempFolder folder;

@@ -33,7 +33,6 @@ ModelSaver::ModelSaver(std::string folder, Manifest base_manifest, JobData data,
       tables_(tables),
       known_(std::move(known)),
       store_(store) {
-  HEMIOLA_CHECK(data_.tables.size() == tables.model_table_count());
   manifest_.tables = stored_tables(data_);
 }
 
@@ -71,7 +70,7 @@ std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
   return shard_name(epoch_ > 0 ? fmt::format("{}-{}", name, epoch_) : name, node);
 }
 
-size_t ModelSaver::length() const { return result_index(tables_.model_table_count(), 0); }
+size_t ModelSaver::length() const { return result_index(data_.tables.size(), 0); }
 
 size_t ModelSaver::result_index(size_t table, uint32_t node) const {
   return 1 + (table * tables_.place().nodes + node) * kNumbersPerShard;
@@ -117,7 +116,7 @@ void ModelSaver::finish(std::span<const double> sums) {
   if (!failure_.empty()) throw Error("the model was not saved: " + failure_, failure_code_);
   if (sums[0] > 0 || !is_leader()) return;
   for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
-    for (uint32_t t = 0; t < tables_.model_table_count(); ++t) {
+    for (uint32_t t = 0; t < data_.tables.size(); ++t) {
       if (is_there(folder_ + "/" + shard_of(t, n))) continue;
       drafts_.clear();
       throw Error(
@@ -140,7 +139,7 @@ void ModelSaver::write_shards(std::span<double> out) {
   if (error)
     throw DiskError("cannot make the folder " + folder_ + ": " + error.message(), error.value());
   const uint32_t rank = tables_.place().self.value;
-  for (uint32_t t = 0; t < tables_.model_table_count(); ++t) {
+  for (uint32_t t = 0; t < data_.tables.size(); ++t) {
     const ShardContent content = given.empty() ? ShardContent(tables_, TableId{t}) : given[t];
     const std::string path = folder_ + "/" + shard_of(t, rank);
     shards_.push_back(
@@ -156,7 +155,7 @@ void ModelSaver::write_shards(std::span<double> out) {
 }
 
 void ModelSaver::record_shards(std::span<const double> sums) {
-  for (uint32_t t = 0; t < tables_.model_table_count(); ++t) {
+  for (uint32_t t = 0; t < data_.tables.size(); ++t) {
     StoredTable& table = manifest_.tables[t];
     uint64_t rows = 0;
     for (uint32_t n = 0; n < tables_.place().nodes; ++n) {

@@ -22,7 +22,9 @@ double checksum_term(Key key) { return static_cast<double>(mix(key.value) >> 44)
 template <class Visit>
 void for_each_row(const std::vector<PartitionView>& views, const Visit& visit) {
   constexpr uint32_t kAhead = 8;
-  for (const PartitionView& view : views) {
+  for (const PartitionView& given : views) {
+    const PartitionView copy = given.frozen_copy ? given.frozen_copy() : PartitionView{};
+    const PartitionView& view = given.frozen_copy ? copy : given;
     for (uint32_t i = 0; i < view.rows; ++i) {
       if (view.rows - i > kAhead) __builtin_prefetch(view.row(i + kAhead).data());
       visit(view, i);
@@ -102,11 +104,31 @@ ShardContent::ShardContent(const TableSpec& spec, std::vector<PartitionView> par
   if (spec.row_length > spec.values()) {
     add_columns("state", spec.values(), spec.row_length - spec.values());
   }
-  if (!spec.sparse()) return;
-  std::vector<uint32_t> counts(table::kMaxPartitions);
-  for (const PartitionView& view : *partitions_) counts.at(view.number) = view.rows;
-  add("partition_rows", DType::u32, {counts.size()},
-      [counts](const Sink& sink) { sink(std::as_bytes(std::span(counts))); });
+  if (spec.sparse()) add_sparse_parts();
+}
+
+void ShardContent::add_sparse_parts() {
+  std::vector<uint32_t> rows(table::kMaxPartitions), push_counts(table::kMaxPartitions);
+  uint64_t all_push_counts = 0;
+  for (const PartitionView& view : *partitions_) {
+    rows.at(view.number) = view.rows;
+    all_push_counts += push_counts[view.number] = static_cast<uint32_t>(view.push_counts.size());
+  }
+  const auto add_sizes = [&](const char* name, const std::vector<uint32_t>& sizes) {
+    add(name, DType::u32, {sizes.size()},
+        [sizes](const Sink& sink) { sink(std::as_bytes(std::span(sizes))); });
+  };
+  add_sizes("partition_rows", rows);
+  if (all_push_counts == 0) return;
+  add_sizes("partition_push_counts", push_counts);
+  add("push_counts", DType::u64, {all_push_counts}, [views = partitions_](const Sink& sink) {
+    for (const PartitionView& view : *views) sink(std::as_bytes(std::span(view.push_counts)));
+  });
+}
+
+bool ShardContent::is_frozen() const {
+  const auto has_copy = [](const PartitionView& view) { return view.frozen_copy != nullptr; };
+  return partitions_ && std::ranges::all_of(*partitions_, has_copy);
 }
 
 ShardContent::ShardContent(const ReplicaSet& replicas,
@@ -215,6 +237,11 @@ void ShardFile::send(const std::shared_ptr<ShardFile>& file, const ShardContent&
   background.post([file, tensors = content.tensors(), metadata = content.metadata()](const auto&) {
     file->open(tensors, metadata);
   });
+  if (content.is_frozen()) {
+    return background.post([file, content](const auto&) {
+      content.feed([&](std::span<const std::byte> bytes) { file->write(bytes); });
+    });
+  }
   background.stream([&](const Sink& sink) { content.feed(sink); },
                     [file](const Background::Buffer& full) { file->write(full); });
 }

@@ -35,6 +35,7 @@ class ShardContent {
   //   values           f32 [rows, columns]
   //   state            f32 [rows, state columns], if the optimiser has any
   //   partition_rows   u32 [1024]  only if sparse: this file's number of rows of each partition
+  //   push_counts, partition_push_counts   u64 and u32 [1024], likewise, if the views have any
   ShardContent(const TableSpec& spec, std::vector<PartitionView> partitions);
   // The same for the partitions that this node owns.
   ShardContent(const TableSet& tables, TableId table)
@@ -53,6 +54,8 @@ class ShardContent {
 
   // Copies all data, so that workers may continue training before feed() is called.
   void detach();
+  // Whether they may do so anyway, because all partitions have a PartitionView::frozen_copy.
+  bool is_frozen() const;
 
   const std::vector<TensorInfo>& tensors() const { return tensors_; }
   const TextPairs& metadata() const { return metadata_; }
@@ -72,6 +75,7 @@ class ShardContent {
   using Feed = std::function<void(const Sink&)>;
 
   void add(std::string name, DType type, std::vector<uint64_t> shape, Feed feed);
+  void add_sparse_parts();
   enum class Columns : uint8_t { all, values, state };
   void add_replica(const std::string& name, float* replica, const ReplicaLayout& layout,
                    Columns columns);
@@ -95,7 +99,7 @@ class ShardFile {
  public:
   ShardFile(std::string path, const FileStore& store) : path_(std::move(path)), store_(store) {}
 
-  // Returns once the content has been copied into buffers.
+  // Returns once the content has been copied into buffers, or at once if it is frozen.
   static void send(const std::shared_ptr<ShardFile>& file, const ShardContent& content,
                    Background& background);
 

@@ -43,17 +43,31 @@ StoredRows::OpenShard StoredRows::open(const std::string& path, const Shard& sha
     open.state = tensor("state", DType::f32, {shard.rows, table_.state_columns});
   }
   if (!table_.sparse()) return open;
-  const auto counts = tensor("partition_rows", DType::u32, {table::kMaxPartitions});
-  auto& starts = open.partition_starts;
-  starts.push_back(0);
-  for (uint32_t p = 0; p < table::kMaxPartitions; ++p) {
-    starts.push_back(starts.back() + element_of<uint32_t>(counts, p));
-  }
-  if (starts.back() != shard.rows) {
-    throw Error(
-        fmt::format("{} has {} rows, but its partitions have {}", path, shard.rows, starts.back()));
-  }
+  const auto starts_from = [&](const char* name) {
+    const auto counts = tensor(name, DType::u32, {table::kMaxPartitions});
+    std::vector<uint64_t> starts = {0};
+    for (uint32_t p = 0; p < table::kMaxPartitions; ++p)
+      starts.push_back(starts.back() + element_of<uint32_t>(counts, p));
+    return starts;
+  };
+  open.partition_starts = starts_from("partition_rows");
+  if (const uint64_t rows = open.partition_starts.back(); rows != shard.rows)
+    throw Error(fmt::format("{} has {} rows, but its partitions have {}", path, shard.rows, rows));
+  if (!open.file->find("push_counts")) return open;
+  open.push_count_starts = starts_from("partition_push_counts");
+  open.push_counts = tensor("push_counts", DType::u64, {open.push_count_starts.back()});
   return open;
+}
+
+std::vector<uint64_t> StoredRows::push_counts(uint32_t partition) const {
+  std::vector<uint64_t> entries;
+  for (const OpenShard& shard : shards_) {
+    const std::vector<uint64_t>& starts = shard.push_count_starts;
+    if (starts.empty()) continue;
+    for (uint64_t i = starts[partition]; i < starts[partition + 1]; ++i)
+      entries.push_back(element_of<uint64_t>(shard.push_counts, i));
+  }
+  return entries;
 }
 
 // Together the shards have as many rows as the table, so if no row occurs twice, none is missing.

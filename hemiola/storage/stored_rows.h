@@ -32,6 +32,7 @@ class StoredRows {
   void each(std::span<float> row, const Visit& visit) const;
   // REQUIRES: the table is sparse.
   void each_in_partition(uint32_t partition, std::span<float> row, const Visit& visit) const;
+  std::vector<uint64_t> push_counts(uint32_t partition) const;  // see shard.h
 
  private:
   using Position = KeyRuns::Position;
@@ -41,6 +42,8 @@ class StoredRows {
     std::span<const std::byte> keys, values, state;
     // Sparse tables: partition p has the rows from partition_starts[p] to partition_starts[p + 1].
     std::vector<uint64_t> partition_starts;
+    std::span<const std::byte> push_counts = {};
+    std::vector<uint64_t> push_count_starts = {};  // likewise; empty if the file has none
   };
 
   OpenShard open(const std::string& path, const Shard& shard) const;

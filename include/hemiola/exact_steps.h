@@ -20,6 +20,10 @@
 // micro-batch, because any worker may compute it again. Exactly one of these computations counts.
 // The others serve to overtake slow workers, and to find faulty ones (docs/protocols/audits.md).
 //
+// The program's tables take the same steps, and are spread over the nodes. A pull returns rows as
+// they were before the current step. What a micro-batch pushes before contribute() is a part of its
+// contribution, and each row takes one step of its optimizer with the weighted mean.
+//
 // With the setting sync.compress = "quantise(8)" or "quantise(4)", the contributions to averaged
 // tensors are rounded so that they take about that many bits on the network. The result then
 // depends on that setting, but still not on the workers. Each block of 64 values shares a unit, so
@@ -98,7 +102,7 @@ struct ExactModel {
   std::function<std::string()> find_non_finite = {};
   uint32_t check_every = 32;  // at most so many steps pass between two calls of these two functions
 
-  // The rest is for telling a faulty worker from a healthy one, and is optional. If the first is
+  // The next three tell a faulty worker from a healthy one, and are optional. If the first is
   // set, `hash` must leave the trained weights out. Only a difference in those alone is then a
   // fault.
   struct Weights {
@@ -118,7 +122,9 @@ struct ExactModel {
   std::string identity = {};
   std::string state_file = "state.bin";  // the checkpoint file that stores what `save` returns
 
-  AveragedValues averaged = {};  // needed under an averaging scheme, if Run::averages() is true
+  // It is needed under an averaging scheme, if Run::averages() is true. With tables it is optional,
+  // and is stored in the saved model like a Run::replica() with the name "dense".
+  AveragedValues averaged = {};
 };
 
 // What one micro-batch adds to a step.

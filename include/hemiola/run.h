@@ -95,7 +95,8 @@ class Run {
   // "merge", under which each node trains one copy of all tables and replicas. Under the schemes of
   // a parameter server, each worker counts in proportion to its steps since the last average.
   void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
-  // Declares a model for exact steps (exact_steps.h). Such a program has no tables and no replicas.
+  // Declares a model for exact steps (exact_steps.h), which its tables then take too. Such a
+  // program has no replicas and no hooks.
   ExactSteps exact_steps(ExactModel model);
   // Declares a sampler that draws random keys of a table in proportion to `weights`, or uniformly
   // if there are none.

@@ -17,9 +17,11 @@
 #include <initializer_list>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
+#include "hemiola/core/distribution.h"
 #include "hemiola/core/table_spec.h"
 #include "hemiola/storage/row_names.h"
 
@@ -188,7 +190,8 @@ struct TableUpdates {
 // can prefer those that are on this node (the setting sync.sampling).
 class KeySampler {
  public:
-  std::vector<int64_t> draw(uint32_t count) const;
+  // With a seed the rows depend on nothing else. Exact steps need one.
+  std::vector<int64_t> draw(uint32_t count, std::optional<uint64_t> seed = {}) const;
 
   // The sampler's number in Parameters::prepare_sample().
   uint32_t id() const { return id_; }
@@ -199,6 +202,7 @@ class KeySampler {
 
   runtime::Worker* worker_;
   uint32_t id_;
+  mutable std::shared_ptr<const Distribution> distribution_;  // made by the first draw with a seed
 };
 
 }  // namespace hemiola

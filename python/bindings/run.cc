@@ -311,6 +311,11 @@ void bind_run(nb::module_& m) {
   m.def("exit_code", [](const std::string& code) { return exit_code(error_code_named(code)); });
   m.def("override_exit_code", override_exit_code);
   m.def("has_supervisor", has_supervisor);
+  m.def("launcher_setting_keys", [] {
+    std::vector<std::string> keys;
+    for (const NamedSetting& setting : launcher_settings()) keys.push_back(setting.key);
+    return keys;
+  });
   m.def("describe_work", [](const std::string& detail) { WorkReporter(0).describe(detail); });
   m.def("note_repeatable_work", [] { WorkReporter(0).set_in_collective(true); });
 }

@@ -4,6 +4,7 @@
 // around it expensive. So these calls take the script's arguments unchecked. If those need
 // conversion, they return None or false, and Python converts or rejects them.
 #include <nanobind/ndarray.h>
+#include <nanobind/stl/optional.h>
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
 
@@ -318,9 +319,13 @@ void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker) {
       return self.samplers().size() - 1;
     });
   });
-  worker.def("draw", [](PythonWorker& self, size_t sampler, uint32_t count) {
-    return id_array_of(self.call([&](Run&) { return self.samplers().at(sampler).draw(count); }));
-  });
+  worker.def(
+      "draw",
+      [](PythonWorker& self, size_t sampler, uint32_t count, std::optional<uint64_t> seed) {
+        return id_array_of(
+            self.call([&](Run&) { return self.samplers().at(sampler).draw(count, seed); }));
+      },
+      nb::arg(), nb::arg(), nb::arg().none());
   m.def("hash_strings", hash_strings);
   m.def("initial_rows", initial_rows);
 }

@@ -23,16 +23,22 @@ from torch import nn
 from torch.utils.data import TensorDataset
 
 IDS = torch.arange(-20, 20) * (2**57 + 1)  # PyTorch's modules get the indices into these
+only_under_a_scheme = pytest.mark.parametrize("join", ["ssp(3)"], indirect=True)
 
 
-@pytest.fixture
-def join():
-    """A wrapper of hemiola.torch.join whose runs are closed when the test ends."""
+@pytest.fixture(params=["exact", "ssp(3)"])
+def join(request):
+    """hemiola.torch.join in either way. By default a batch is one micro-batch."""
     runs = []
 
     def join(model, optimizer=None, **options):
-        runs.append(hemiola.torch.join(model, optimizer, name="test", quiet=True, **options))
-        return runs[-1]
+        run = hemiola.torch.join(model, optimizer, name="test", quiet=True,
+                                 **{"scheme": request.param} | options)
+        make_loader = run.loader
+        run.loader = lambda data, size, micro_batch_size=None, **others: make_loader(
+            data, size, micro_batch_size or size, **others)
+        runs.append(run)
+        return run
 
     torch.manual_seed(0)
     yield join
@@ -162,12 +168,14 @@ def test_ids_that_differ_from_the_predicted_ones_get_their_own_rows(join):
                 assert torch.equal(model(ids), torch.from_numpy(model.table.pull(ids)))
 
 
+@only_under_a_scheme
 def test_a_short_last_batch_is_not_cut_into_single_examples(join):
     loader = join(Embedding("e", 2)).loader(torch.arange(13), 8)
     shares = _TablePass(loader, bytes(4), 0).shares(range(2), nodes=4)
     assert [len(share.positions) for share in shares] == [2, 2, 2, 2, 2, 3]
 
 
+@only_under_a_scheme
 def test_a_validation_loader_does_not_change_the_training_loss(join):
     model = Embedding("e", 2)
     run = join(model)
@@ -183,6 +191,7 @@ def test_a_validation_loader_does_not_change_the_training_loss(join):
     assert run.history[0]["loss"] == 1
 
 
+@only_under_a_scheme
 def test_the_loader_prefetches_the_next_step_and_pulls_all_tables_together(join, monkeypatch):
     model = nn.ModuleList([Embedding("a", 2), Embedding("b", 2)])
     run, calls = join(model), []
@@ -217,6 +226,18 @@ def test_look_ups_that_do_not_train_change_nothing(join):
     assert torch.equal(rows_of(model[1]), before)
     with pytest.raises(hemiola.Error, match="cannot be trained"):
         model[0](IDS).sum().backward()
+
+
+def test_rows_train_in_eval_mode_as_in_pytorch_and_load_state_dict_warns(join):
+    model = nn.Sequential(EmbeddingBag("t", 1, "sum", hemiola.SGD(lr=1), hemiola.constant(0)),
+                          nn.Linear(1, 1))
+    nn.init.ones_(model[1].weight)
+    for step in join(model.eval(), torch.optim.SGD(model.parameters(), 0)).loader(IDS, 8):
+        for ids in step:
+            model(ids[:, None]).sum().backward()
+    assert rows_of(model[0]).eq(-1).all()
+    with pytest.warns(match="leaves the rows of `t`"):
+        model.load_state_dict(model.state_dict())
 
 
 def test_a_backward_pass_after_the_loop_over_micro_batches_is_refused(join):
@@ -266,7 +287,9 @@ def test_an_id_gets_its_row_when_enough_steps_have_used_it(join):
 def test_load_model_is_not_mistaken_for_a_warm_start(join):
     model = Embedding("e", 2)
     run = join(model)
-    model.table.push(IDS, np.ones((len(IDS), 2)))
+    for step in run.loader(IDS, 8):
+        for ids in step:
+            model(ids).sum().backward()
     trained, folder = rows_of(model), run.finish().folder
     hemiola.torch.load_model(model, folder)
     with pytest.raises(hemiola.Error, match="resume="):
@@ -315,12 +338,12 @@ def test_an_unsupported_configuration_raises_an_error_that_names_the_cause(join)
         return dict(model=model, optimizer=torch.optim.SGD(model.parameters()))
 
     for cause, arguments in {
-            "exact": with_linear() | dict(scheme="exact"),
-            "precision": with_linear() | dict(precision="float32"),
+            "precision": with_linear() | dict(scheme="bsp", precision="float32"),
             "GradScaler": with_linear() | dict(state=[torch.amp.GradScaler("cpu")]),
-            "no optimizer": with_linear() | dict(optimizer=None),
-            "not in the model": with_linear() | dict(optimizer=with_linear()["optimizer"]),
-            "float64": with_linear(dtype=torch.float64),
+            "no optimizer": with_linear() | dict(scheme="bsp", optimizer=None),
+            "not in the model": with_linear() | dict(scheme="bsp",
+                                                     optimizer=with_linear()["optimizer"]),
+            "float64": with_linear(dtype=torch.float64) | dict(scheme="bsp"),
             "`dense`": dict(model=Embedding("dense", 2)),
             "`dim`": dict(model=nn.Sequential(Embedding("e", 2), Embedding("e", 3)))}.items():
         with pytest.raises(hemiola.Error, match=cause):
@@ -332,9 +355,11 @@ def test_an_unsupported_configuration_raises_an_error_that_names_the_cause(join)
             make()
 
 
-@pytest.mark.parametrize("mistake, cause", [
-    ("rows", "step 1: .*NaN"), ("dense", "step 1: .*NaN"), ("replace", "'1.bias'"),
-    ("unfreeze", "'1.weight'"), ("break", "break")])
+@pytest.mark.parametrize("join, mistake, cause", [
+    ("ssp(3)", "rows", "step 1: .*NaN"), ("ssp(3)", "dense", "step 1: .*NaN"),
+    ("ssp(3)", "replace", "'1.bias'"), ("ssp(3)", "unfreeze", "'1.weight'"),
+    ("ssp(3)", "break", "break"), ("exact", "rows", "`e` is NaN .* step 1"),
+    ("exact", "unfreeze", "'1.weight'")], indirect=["join"])
 def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake, cause):
     model = nn.Sequential(Embedding("e", 2), nn.Linear(2, 1))
     model[1].weight.requires_grad_(False)
@@ -416,13 +441,13 @@ def check_export():
 
 
 def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from_its_export():
-    single_node_loss = embeddings_program.train(4)
+    single_node_loss = embeddings_program.train(4, scheme="shared")
     check_export()
     assert single_node_loss < 0.52  # guessing gives 0.69, and the true probabilities give 0.49
     script = embeddings_program.__file__
-    assert Job(script, 3, "kill", nodes=2, options=["--verbose"]).wait() == 0
+    assert Job(script, 3, "kill", nodes=2, options=["--verbose", "sync.scheme=ssp(3)"]).wait() == 0
     assert hemiola.load(embeddings_program.NAME).summary["survived"]["nodes_lost"] == 1
-    assert Job(script, 4, nodes=3, options=["--resume"]).wait() == 0
+    assert Job(script, 4, nodes=3, options=["--resume", "sync.scheme=ssp(3)"]).wait() == 0
     result = hemiola.load(embeddings_program.NAME).result
     assert result["epoch"] == 4 and result["log_loss"] == pytest.approx(single_node_loss, rel=0.005)
     check_export()
@@ -446,7 +471,7 @@ def test_nodes_with_different_embeddings_raise_an_error():
         model = hemiola.torch.Embedding("users", 4 + int(os.environ["RANK"]))
         run = hemiola.torch.join(model)
         try:
-            next(iter(run.loader(torch.arange(10), 2)))
+            next(iter(run.loader(torch.arange(10), 2, 1)))
         except (hemiola.Error, hemiola.JobEnded) as error:
             open(f"error-{run.id}", "w").write(str(error))
             raise
@@ -486,6 +511,7 @@ class TwoLayers(nn.Module):
 
     def __init__(self, frozen):
         super().__init__()
+        torch.manual_seed(0)
         self.rows = Embedding("rows", 4)
         self.layers = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4))
         self.layers[frozen].requires_grad_(False)
@@ -543,6 +569,7 @@ def test_a_buffer_to_which_the_model_assigns_new_tensors_is_restored(join):
     assert train_two_layers(join, frozen=0, epochs=2, resume=True).calls == 4
 
 
+@only_under_a_scheme
 def test_the_extra_state_of_a_module_is_restored_if_the_checkpoint_has_it(join, monkeypatch):
     train_two_layers(join, frozen=0, epochs=1)
     loaded = []

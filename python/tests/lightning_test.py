@@ -134,14 +134,6 @@ def test_weight_averaging_is_refused_under_an_averaging_scheme():
     trainer.strategy.run.finish()
 
 
-@pytest.mark.parametrize("scheme", ["exact", "diloco"])
-def test_a_model_with_a_sharded_embedding_is_refused(scheme):
-    model = program.Classifier()
-    model.items = hemiola.torch.Embedding("items", 4)
-    with pytest.raises(hemiola.Error, match="embedding `items`"):
-        program.make(hemiola.lightning.Strategy(scheme=scheme)).fit(model)
-
-
 @pytest.mark.parametrize("kind, options", [
     (program.Classifier, {}),
     (program.WithMetric, {"val_check_interval": 1.0}),

@@ -16,7 +16,7 @@ def test_the_record_has_the_learning_curves(kind):
                                 else torch.nn.Embedding(20, 4), torch.nn.Linear(4, 1))
     optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
     ids = torch.arange(200) % 20
-    run = hemiola.torch.join(model, optimizer, scheme=None if kind == "embeddings" else kind)
+    run = hemiola.torch.join(model, optimizer, scheme="shared" if kind == "embeddings" else kind)
     loader = run.loader(ids, batch_size=20, micro_batch_size=10)
     for _ in run.epochs(3):
         for step in loader:

@@ -646,7 +646,7 @@ def test_a_tensor_that_would_not_be_averaged_is_refused(join, mistake, has_embed
     model.bias.requires_grad_(False)
     if has_embedding:
         model.rows = hemiola.torch.Embedding("rows", 1)
-    run = join(model, scheme=None if has_embedding else "gossip")
+    run = join(model, scheme="bsp" if has_embedding else "gossip")
     with pytest.raises(hemiola.Error, match=mistake):
         for step in run.loader(torch.ones(4, 1), 2):
             for batch in step:

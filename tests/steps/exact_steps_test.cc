@@ -90,6 +90,8 @@ TEST_F(ExactCheckpoints, A_job_that_is_stopped_again_and_again_resumes_on_any_nu
   stop_again_and_again({});
 }
 
+TEST_F(ExactCheckpoints, So_does_one_with_tables) { stop_again_and_again({.has_tables = true}); }
+
 TEST_F(ExactCheckpoints, So_does_one_with_compression) {
   stop_again_and_again({.compress = "quantise(4)"});
 }

@@ -23,13 +23,15 @@ struct Tally {
   uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, duplicates = 0;
 };
 
-// For jobs whose nodes do not all compute the same bits.
+// For jobs whose machines or faults are not random.
 struct Hardware {
   std::vector<uint64_t> machines;  // of each of the kMaxNodes nodes
   uint32_t first_nodes = 0;
   bool has_crashes = true;  // and joins and partitions
   std::function<void(NodeId, Training&)> adapt;
   std::vector<std::string> settings = {};
+  std::vector<sim::Fault> faults = {};  // if it has no crashes
+  std::function<void(Instant, std::string_view)> on_log = {};
 };
 
 class FaultyJob {
@@ -90,7 +92,8 @@ class FaultyJob {
     } catch (const Error& error) {
       return error.what();
     }
-    const bool model_is_lost = !any_member_has_model();
+    const bool model_is_lost = !any_member_has_model() ||
+                               (training_.has_tables && outcome.over.code == ErrorCode::state_lost);
     world_.reset();
     for (Process& process : processes_) process.node.reset();
 
@@ -170,6 +173,10 @@ class FaultyJob {
     sim::WorldOptions options{.seed = seed_, .faults = draw_faults()};
     options.network.latency = microseconds(static_cast<int64_t>(200 + random_.below(2000)));
     options.network.jitter = options.network.latency;
+    if (training_.has_tables) {  // a read must sometimes overtake the commit of its step
+      options.network.tail_chance = seed_ % 2 == 0 ? 0.1 : 0;
+      options.network.tail = milliseconds(20);
+    }
     options.computer.spread = 0.3;
     for (uint32_t n = 0; n < kMaxNodes; ++n)
       options.computer.speeds.push_back(random_.uniform(0.2, 1));
@@ -178,6 +185,11 @@ class FaultyJob {
     options.membership_store = true;
     options.create_process = [this](NodeId node) { return start_process(node); };
     options.after_event = [this] { kill_if_due(); };
+    if (hardware_ && hardware_->on_log) {
+      options.log = [this](Instant now, NodeId, Level, std::string_view line) {
+        hardware_->on_log(now, line);
+      };
+    }
     if (!verbose_) return options;
     for (const sim::Fault& fault : options.faults) std::puts(to_string(fault).c_str());
     options.log = [](Instant now, NodeId node, Level, std::string_view line) {
@@ -192,7 +204,7 @@ class FaultyJob {
   }
 
   std::vector<sim::Fault> draw_faults() {
-    if (hardware_ && !hardware_->has_crashes) return {};
+    if (hardware_ && !hardware_->has_crashes) return hardware_->faults;
     // A long fault makes the job remove a node that is still running.
     const Duration longest = random_.chance(0.25) ? seconds(6) : milliseconds(100);
     auto faults = sim::random_faults(
@@ -226,7 +238,7 @@ class FaultyJob {
     const uint64_t seed = mix(seed_, process.instance);
     training.device_hangs = process.instance == hung_instance_;
     if (training.device_hangs || Random(seed).chance(device_share_)) training.device_seed = seed;
-    if (hardware_) hardware_->adapt(process.id, training);
+    if (hardware_ && hardware_->adapt) hardware_->adapt(process.id, training);
     return training;
   }
 
@@ -248,6 +260,9 @@ class FaultyJob {
                                      .window_bytes = 128,
                                      .time_between_assignments = time_between_assignments_,
                                      .audit_budget = hardware_ ? 1 : steps::Tuning{}.audit_budget,
+                                     .row_piece_bytes = 500,
+                                     .first_round_bytes = 20'000,
+                                     .shortest_round = milliseconds(20),
                                      .sabotage = sabotage_},
                            .host = {.memory = draw_shared_memory()}}});
     auto core = process.node->take_core();

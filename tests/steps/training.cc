@@ -7,6 +7,7 @@
 #include <bit>
 #include <cmath>
 #include <cstring>
+#include <numeric>
 
 #include "hemiola/core/random.h"
 #include "hemiola/unstable/core/hash.h"
@@ -39,11 +40,84 @@ std::vector<float> wide_gradient(uint64_t step, uint32_t index) {
   return gradient;
 }
 
+// The rows and the dense weights depend on each other, so an error in either shows in both.
+class Tables {
+ public:
+  explicit Tables(Run& run)
+      : run_(run),
+        all_{run.table("listed", {kKeys, kDim, constant(kInitial), sgd(0.1F)}),
+             run.table("sparse", {0, kDim, normal(1), adam(0.1F)}),
+             run.table(
+                 "bounded",
+                 {.dim = kDim, .optimizer = adagrad(0.1F), .admit_after = 2, .expire_after = 3})} {}
+
+  struct Read {
+    uint64_t hash = 0;
+    float mean = 0;
+    bool is_initial = true;
+  };
+
+  Read train(uint64_t step, uint32_t index, float target) const {
+    Random random(mix(step, index, kKeys));
+    std::vector<int64_t> keys(index == 3 ? 0 : index % 2 == 0 ? 30 : 1);
+    for (int64_t& key : keys) key = static_cast<int64_t>(random.below(1 + random.below(kKeys)));
+    std::vector<std::vector<float>> values = read(keys);
+    const Read result = summary_of(values);
+    // So some duplicates read while their step is being committed, and not from the leader.
+    for (int again = 0; again < 8 && keys.size() == 1; ++again) {
+      run_.spend(0.001);
+      const Read later = summary_of(read(keys));
+      if (!later.is_initial && later.hash != result.hash) return later;
+    }
+    for (size_t t = 0; t < all_.size(); ++t) {
+      for (float& value : values[t])
+        value -= std::asinh(target) + static_cast<float>(random.normal());
+      all_[t].set_learning_rate(1.0 / static_cast<double>(10 + step));
+      if (step != 2 || t != 1) all_[t].push(keys, values[t]);
+    }
+    return result;
+  }
+
+  uint64_t hash() const {
+    std::vector<int64_t> keys(kKeys);
+    std::iota(keys.begin(), keys.end(), 0);
+    return summary_of(read(keys)).hash;
+  }
+  uint64_t count_rows() const { return run_.count_rows(all_[2]); }
+
+ private:
+  static constexpr uint64_t kKeys = 300, kDim = 3;
+  static constexpr float kInitial = 0.5;
+
+  std::vector<std::vector<float>> read(const std::vector<int64_t>& keys) const {
+    std::vector<std::vector<float>> values;
+    for (const Pulled& rows : run_.pull({{all_[0], keys}, {all_[1], keys}, {all_[2], keys}})) {
+      std::vector<float>& of_table = values.emplace_back();
+      for (size_t i = 0; i < keys.size(); ++i)
+        of_table.insert(of_table.end(), rows[i].begin(), rows[i].end());
+    }
+    return values;
+  }
+
+  static Read summary_of(const std::vector<std::vector<float>>& values) {
+    Read read{.is_initial = std::ranges::all_of(values[0], [](float v) { return v == kInitial; })};
+    for (const std::vector<float>& of_table : values) {
+      read.hash = mix(read.hash, hash_bytes(std::as_bytes(std::span(of_table))));
+      for (const float value : of_table) read.mean += value / 100;
+    }
+    return read;
+  }
+
+  Run& run_;
+  const std::array<Table, 3> all_;
+};
+
 class Trainer {
  public:
   Trainer(Run& run, const Training& training, Observations& seen)
       : run_(run), training_(training), seen_(seen), exact_(run.exact_steps(declaration())) {
     run.state("best", best_);
+    if (training.has_tables) tables_.emplace(run);
     if (training.device_seed == 0) return;
     device_ = std::make_shared<SimulatedDevice>(declaration().tensors, training.device_seed,
                                                 training.device_hangs);
@@ -63,6 +137,7 @@ class Trainer {
       model_.learning_rate *= 1.01F;
     }
     run_.barrier();
+    if (tables_) observe("the number of rows", tables_->count_rows());
     observe("the end", hash_of_common_state());
     for (const EpochRecord& record : run_.history()) {
       seen_.examples_in_records += record.samples;
@@ -126,8 +201,9 @@ class Trainer {
     Random random(mix(step, index));
     std::array<float, kWeights> gradient;
     double loss = 0;
+    const auto rows = tables_ ? tables_->train(step, index, model_.weights[0]) : Tables::Read{};
     for (size_t i = 0; i < kWeights; ++i) {
-      const double error = model_.weights[i] - 1 - random.normal();
+      const double error = model_.weights[i] - 1 - random.normal() - rows.mean;
       gradient[i] = static_cast<float>(
           error * (step == kStepWithSpike && training_.scheme.empty() ? 1e6 : 1));
       loss += error * error;
@@ -147,6 +223,9 @@ class Trainer {
     if (contribution.device) device_->take(contribution);
     const bool is_audit = exact_.is_audit();
     const bool counted = exact_.contribute(contribution);
+    // Only a micro-batch that has come too late may read initial values in place of its step's.
+    if (tables_ && (counted || !rows.is_initial))
+      observe(fmt::format("the rows of micro-batch {} of step {}", index, step), rows.hash);
     if (exact_.is_local()) {
       seen_.trained_locally.emplace_back(step, index);
       own_gradient_.assign(gradient.begin(), gradient.end());
@@ -229,6 +308,8 @@ class Trainer {
     }
     const double error = seen_.last_error = run_.totals()[0];
     observe(fmt::format("the model after {} steps", exact_.steps_done()), hash_of_common_state());
+    if (tables_)
+      observe(fmt::format("the rows after {} steps", exact_.steps_done()), tables_->hash());
     run_.log({{fmt::format("error after {}", exact_.steps_done()), error}});
     observe(fmt::format("the error after {} steps", exact_.steps_done()),
             std::bit_cast<uint64_t>(error));
@@ -247,6 +328,7 @@ class Trainer {
   double best_ = 1e9;
   std::shared_ptr<SimulatedDevice> device_;
   ExactSteps exact_;
+  std::optional<Tables> tables_;
 };
 
 }  // namespace

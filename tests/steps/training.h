@@ -41,6 +41,8 @@ struct Training {
   bool has_loss_scaler = false;  // it skips an update that is not finite
   uint64_t device_seed = 0;      // unless it is 0, the process sums on a SimulatedDevice
   bool device_hangs = false;
+  // It also trains three tables: a dense one, a sparse one, and one whose rows come and go.
+  bool has_tables = false;
 };
 
 // What one process has seen while its model was up to date. That of a joining process is not, until

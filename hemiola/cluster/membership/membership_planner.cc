@@ -177,6 +177,7 @@ std::optional<MembershipPlanner::Departure> MembershipPlanner::next_departure(In
     const auto request = leave_requests_.find(m.node);
     if (request != leave_requests_.end() && !request->second.may_wait) {
       departure.leaving.push_back(m.node);
+      departure.may_wait = false;
     } else {
       ++departure.staying;
     }

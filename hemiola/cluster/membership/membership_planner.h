@@ -71,6 +71,7 @@ class MembershipPlanner {
   struct Departure {
     std::vector<NodeId> leaving;
     size_t staying = 0;
+    bool may_wait = true;  // all of them
     // The time of the oldest request. Requests that have already had to wait, because too few nodes
     // would have stayed, count only if there is no other.
     Instant first_request;

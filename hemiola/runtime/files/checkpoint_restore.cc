@@ -7,6 +7,7 @@
 
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -45,11 +46,26 @@ void drop_placeholder_table(Manifest& manifest) {
   if (table.name == "none" && table.rows == 1 && table.row_length() == 1) manifest.tables.clear();
 }
 
+void require_same_way_of_training(const Manifest& manifest, const Declarations& declared,
+                                  const std::string& path) {
+  const bool was_exact = !manifest.program_file.name.empty();
+  if (manifest.tables.empty() || declared.tables().empty() ||
+      was_exact == declared.has_exact_tables())
+    return;
+  throw Error(
+      fmt::format("{} was written under the scheme {}; resume it with {}, or start from that "
+                  "run's saved model with --resume RUN/model",
+                  path, shown(manifest.scheme),
+                  was_exact ? "no sync.scheme" : "that as sync.scheme"),
+      ErrorCode::incompatible);
+}
+
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
                                 const std::string& path) {
   const auto stored = checkpoint.program_state();
   const auto& exact = declared.exact_steps();
-  if (!stored && !exact) return;
+  const bool is_saved_model = checkpoint.manifest().sequence == 0;
+  if (!stored && (!exact || (is_saved_model && declared.has_exact_tables()))) return;
   if (stored && exact &&
       decode_state_note(stored->note).model_digest == declared.digest_of_exact_model()) {
     return;
@@ -73,6 +89,9 @@ class ResumedRows final : public RowSource {
   void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override {
     checkpoint_.each_in_partition(table, partition, visit);
   }
+  std::vector<uint64_t> push_counts(TableId table, uint32_t partition) override {
+    return checkpoint_.push_counts(table, partition);
+  }
 
  private:
   const CheckpointReader& checkpoint_;
@@ -89,6 +108,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   const bool is_checkpoint = manifest.sequence > 0;
   if (is_checkpoint) require_position(manifest, path);
   if (is_checkpoint && declared.tables().empty()) drop_placeholder_table(manifest);
+  if (is_checkpoint) require_same_way_of_training(manifest, declared, path);
   const bool other_data = manifest.data != description.data_digest;
   const ResumeChoice choice =
       description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
@@ -157,6 +177,10 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
             note + ": replicas are restored, but not the compression residuals"};
   }
   return {RestoreScope::all, ""};
+}
+
+std::unique_ptr<RowSource> rows_of(const CheckpointReader& checkpoint) {
+  return std::make_unique<ResumedRows>(checkpoint);
 }
 
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {

@@ -41,6 +41,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
+// `checkpoint` must outlive the result.
+std::unique_ptr<RowSource> rows_of(const CheckpointReader& checkpoint);
 // For the nodes with which a resumed job begins, before they exchange any rows.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, RestoreScope scope, ReplicaSet& replicas,

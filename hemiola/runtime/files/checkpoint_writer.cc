@@ -6,6 +6,7 @@
 
 #include "hemiola/runtime/files/full_disk.h"
 #include "hemiola/runtime/node/memory_limit.h"
+#include "hemiola/runtime/rows/exact_tables.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -61,6 +62,10 @@ Checkpoints::Point CheckpointWriter::point(WorkerGeneration& generation, bool is
       .epochs = [records] { return std::vector(records.begin(), records.end()); },
       .recovered = generation.log().history().counts().rows};
   if (program_.exists()) point.program_state = [this] { return program_.state_for_checkpoint(); };
+  if (declared_.has_exact_tables())
+    point.shards = [this, &generation] {
+      return shards_of_exact_tables(generation, declared_, true);
+    };
   if (generation.start_of_pass) point.snapshot = &*generation.start_of_pass;
   if (with_blocks && generation.is_leader())
     point.elapsed = generation.current_log().second.seconds();

@@ -10,6 +10,7 @@
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/loops/local_parts.h"
 #include "hemiola/runtime/node/memory_limit.h"
+#include "hemiola/runtime/rows/exact_tables.h"
 #include "hemiola/storage/model_saver.h"
 
 namespace hemiola::runtime {
@@ -38,7 +39,7 @@ std::optional<TableLoad> load_if_short_of_memory(WorkerGeneration& generation, u
   // The first value is the number of owned bytes. The room that is left on each node follows.
   std::vector<double> own(1 + place.nodes);
   if (generation.is_first_of_node()) {
-    own[0] = static_cast<double>(generation.node.tables.memory().owned_bytes);
+    own[0] = static_cast<double>(generation.table_memory().owned_bytes);
     own[1 + place.self.value] = static_cast<double>(watch->room());
   }
   const auto sums = generation.sum(std::move(own));
@@ -55,7 +56,8 @@ std::optional<TableLoad> load_if_short_of_memory(WorkerGeneration& generation, u
 
 // The first worker of each node saves the model. The other workers wait, so that no row changes
 // meanwhile. Returns this node's error, if there was one.
-std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) {
+std::optional<Error> try_to_save(WorkerGeneration& generation, const Declarations& declared,
+                                 uint32_t epoch) {
   if (!generation.node.saver) return std::nullopt;
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   ModelSaver& saver = *generation.node.saver;
@@ -64,7 +66,9 @@ std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) {
   if (writes) saver.set_epoch(epoch);
   generation.state->copy_model_to_tables();
   const auto shards =
-      tables_at_rest(generation.node.tables, generation.port, generation.sum_function());
+      declared.has_exact_tables()
+          ? shards_of_exact_tables(generation, declared, false)
+          : tables_at_rest(generation.node.tables, generation.port, generation.sum_function());
   if (!shards) return Error("the model was not saved: partitions keep moving between nodes");
   if (writes) saver.set_shards(*shards);
   if (generation.is_leader()) saver.fence();
@@ -100,7 +104,7 @@ bool ResultWriter::save_model(WorkerGeneration& generation) {
   }
   generation.defer_rebalancing();
   gather_finite_model(generation, replicas_);
-  const std::optional<Error> error = try_to_save(generation, epoch);
+  const std::optional<Error> error = try_to_save(generation, declared_, epoch);
   const bool has_failed = generation.node.saver && generation.any(error.has_value());
   if (has_failed) {
     generation.warn(error ? error->what()
@@ -189,14 +193,15 @@ bool ResultWriter::report_and_save(WorkerGeneration& generation, bool early) {
   // run would otherwise report that epoch's metrics for it.
   const auto epoch = static_cast<uint32_t>(saved_epoch > 0 && !partial.saved ? records.size() : 0);
   return !saves || retry_on_all_workers(generation, config_.cluster.patience,
-                                        [&] { return try_to_save(generation, epoch); });
+                                        [&] { return try_to_save(generation, declared_, epoch); });
 }
 
 void ResultWriter::conclude(WorkerGeneration& generation, Concluded how, bool at_boundary) {
   const bool early = how == Concluded::early;
   const bool writes_checkpoint = at_boundary && generation.node.checkpoints;
-  const auto load =
-      early ? load_if_short_of_memory(generation, declared_.replication_factor()) : std::nullopt;
+  // Exact steps give up second copies before they run short.
+  const uint32_t copies = declared_.has_exact_tables() ? 1 : declared_.replication_factor();
+  const auto load = early ? load_if_short_of_memory(generation, copies) : std::nullopt;
   gather_finite_model(generation, replicas_);
   if (!has_no_new_work(generation)) generation.begin_new_work();
   if (writes_checkpoint) checkpoints_.write_last(generation);

@@ -18,8 +18,6 @@ constexpr Duration kKernelQueryInterval = milliseconds(50);
 // The extra bytes for each row of a sparse table: its id and its entry in an index.
 constexpr uint64_t kSparseRowOverhead = 16;
 
-uint64_t room_for_rows_in(uint64_t memory) { return memory / 5 * 4; }
-
 // The bytes that must stay free while the workers finish their blocks and a checkpoint is written.
 uint64_t memory_reserve_for(uint64_t limit) {
   return std::clamp(limit / 10, std::min(limit / 3, uint64_t{128} << 20), uint64_t{4} << 30);
@@ -111,6 +109,14 @@ uint64_t bytes_of(const TableSpec& table, const Manifest* resumed) {
 
 }  // namespace
 
+uint64_t room_for_rows_in(uint64_t memory) { return memory / 5 * 4; }
+
+uint64_t bytes_of_tables(std::span<const TableSpec> tables, const Manifest* resumed) {
+  uint64_t bytes = 0;
+  for (const TableSpec& table : tables) bytes += bytes_of(table, resumed);
+  return bytes;
+}
+
 uint64_t memory_of_machine() { return memory_of("self"); }
 
 uint64_t memory_limit(const EngineConfig& config) {
@@ -146,8 +152,8 @@ void check_memory(const EngineConfig& config, std::span<const TableSpec> tables,
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
                              uint32_t copies, const Manifest* resumed, uint64_t memory,
                              uint32_t backed_up_nodes) {
-  TableLoad load{0, copies, config.cluster.nodes, room_for_rows_in(memory), backed_up_nodes};
-  for (const TableSpec& table : tables) load.bytes += bytes_of(table, resumed);
+  const TableLoad load{bytes_of_tables(tables, resumed), copies, config.cluster.nodes,
+                       room_for_rows_in(memory), backed_up_nodes};
   if (load.fits()) return;
   throw Error("the tables do not fit into memory: " + load.advice(), ErrorCode::out_of_memory);
 }
@@ -189,6 +195,17 @@ MemoryWatch::FreeMemory MemoryWatch::query_free_memory() {
 
 MemoryWatch::MemoryWatch(uint64_t limit, FreeMemory (*query)())
     : limit_(limit), query_(query), room_(room_for_rows_in(limit)) {}
+
+uint64_t MemoryWatch::room_now(uint64_t bytes, Instant now) {
+  const std::lock_guard lock(mutex_);
+  if (query_ && now >= next_estimate_) {
+    next_estimate_ = now + seconds(1);
+    const FreeMemory free = tighter_of_own_limit(query_(), limit_);
+    const uint64_t all = bytes + free.bytes;
+    estimated_room_ = std::max(all - std::min(all, memory_reserve_for(free.limit)), limit_ / 10);
+  }
+  return std::min<uint64_t>(room_, estimated_room_);
+}
 
 bool MemoryWatch::runs_short(Rows rows, uint32_t nodes, Instant now) {
   const std::lock_guard lock(mutex_);

@@ -27,10 +27,14 @@ uint64_t memory_limit(const EngineConfig& config);
 // The same if all nodes run on this machine, so that by default each gets an equal share.
 uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 
+uint64_t room_for_rows_in(uint64_t memory);
+// Of one copy. Sparse tables have their size in `resumed`, which may be null.
+uint64_t bytes_of_tables(std::span<const TableSpec> tables, const Manifest* resumed);
+
 // Throws Error if the scheme's replicas need more than `memory` bytes on a node.
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
-// Throws Error if nodes of `memory` bytes cannot hold `copies` copies of the tables. Sparse tables
-// have their size in `resumed`, which may be null. For `backed_up_nodes`, see TableLoad.
+// Throws Error if nodes of `memory` bytes cannot hold `copies` copies of the tables. For
+// `backed_up_nodes`, see TableLoad.
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
                              uint32_t copies, const Manifest* resumed, uint64_t memory,
                              uint32_t backed_up_nodes = 1);
@@ -72,6 +76,8 @@ class MemoryWatch {
   uint64_t limit() const { return limit_; }
   // The bytes that rows may take. It shrinks when free memory falls below the reserve for stopping.
   uint64_t room() const { return room_; }
+  // How far rows of `bytes` could grow before runs_short(), judging by the last second.
+  uint64_t room_now(uint64_t bytes, Instant now);
 
  private:
   const uint64_t limit_;
@@ -80,7 +86,8 @@ class MemoryWatch {
   std::atomic<bool> is_short_{false};
   std::mutex mutex_;  // guards the following
   std::optional<uint64_t> first_bytes_;
-  Instant next_query_;
+  Instant next_query_, next_estimate_;
+  uint64_t estimated_room_ = UINT64_MAX;
 };
 
 }  // namespace hemiola::runtime

@@ -9,6 +9,7 @@
 #include "hemiola/core/exit_status.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/node/run_choice.h"
+#include "hemiola/runtime/rows/exact_tables.h"
 #include "hemiola/storage/checkpoint_rows.h"
 
 namespace hemiola::runtime {
@@ -155,6 +156,7 @@ NodeLink Node::link_for_cluster() {
           .workers = sample_workers,
           .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },
           .nodes_for_tables = [this] { return nodes_for_tables(); },
+          .drain = [this](std::span<const NodeId> nodes) { return state_->drain(nodes); },
           .on_standings = [this](auto standings) { publish(standings); }};
 }
 
@@ -162,7 +164,9 @@ NodeLink Node::link_for_cluster() {
 uint32_t Node::nodes_for_tables() {
   if (!memory_ || !state_->generation() || declared().averages_tables()) return 0;
   const TableSet& tables = state_->generation()->tables;
-  const uint64_t bytes = tables.memory().owned_bytes * tables.place().nodes;
+  const steps::HeldRows* const exact_rows = state_->generation()->exact_rows;
+  const uint64_t bytes = exact_rows ? exact_rows->bytes_of_all_partitions()
+                                    : tables.memory().owned_bytes * tables.place().nodes;
   const uint64_t half_room = std::max<uint64_t>(memory_->room() / 2, 1);
   if (bytes <= half_room) return 0;
   return static_cast<uint32_t>(
@@ -188,7 +192,9 @@ void Node::prepare_saving_alone(const JobOver& over) {
   const ErrorCode code = code_of(over);
   const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
                               (code == ErrorCode::job_failed && !over.node_only_failure);
-  if (!has_lost_nodes || !checkpoints_ || !declared().exact_steps()) return;
+  if (!has_lost_nodes || !checkpoints_ || !declared().exact_steps() ||
+      declared().has_exact_tables())
+    return;
   Worker& worker = *workers_[0];
   worker.boundaries.write_alone = [this, &worker] {
     write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, worker.position, worker.records,
@@ -197,11 +203,12 @@ void Node::prepare_saving_alone(const JobOver& over) {
 }
 
 void Node::watch_memory() {
-  if (!declared().trains_tables()) return;
+  if (!declared().trains_tables() && !declared().has_exact_tables()) return;
   const bool shares_machine = !attachment_.sending_store;
   memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
                   driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
-  if (attachment_.joins_later) return;
+  // Under exact steps the nodes' shares are unequal, so only the leader can tell.
+  if (attachment_.joins_later || !declared().trains_tables()) return;
   require_room_for_tables(config_, declared().specs(), declared().replication_factor(), nullptr,
                           memory_->limit(), attachment_.expected_roster.nodes_backed_up_by(self_));
 }
@@ -228,7 +235,7 @@ void Node::open_run(bool joins_later) {
                     flags.resume.path));
   }
   resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
-  if (resumed_ && memory_ && !joins_later) {
+  if (resumed_ && declared().trains_tables() && !joins_later) {
     require_room_for_tables(config_, declared().specs(), declared().replication_factor(),
                             &resumed_->checkpoint.manifest(), memory_->limit(),
                             attachment_.expected_roster.nodes_backed_up_by(self_));
@@ -268,14 +275,19 @@ void Node::open_run(bool joins_later) {
 }
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
-  if (!std::exchange(has_had_membership_, true)) {
+  const std::vector<Member> before = std::exchange(members_, membership.members);
+  if (before.empty()) {
     joined_running_job_ = membership.begun;
     if (!driver_.simulated && adopt_checkpoint(config_, membership.run, attachment_.flags))
       open_run(membership.begun);
     if (resumed_) cluster.resume_from(resumed_->log());
   }
   if (const auto& store = attachment_.sending_store) store->set_leader(membership.participant(0));
-  if (membership.begun && checkpoints_) checkpoints_->on_membership_change();
+  const auto stays = [&](const Member& member) {
+    return membership.has(member.node, member.instance);
+  };
+  if (membership.begun && checkpoints_)
+    checkpoints_->on_membership_change(std::ranges::all_of(before, stays));
   emergency_checkpoints_.release_tables();
   saver_.reset();
   NodeState::Storage storage{resumed_.get()};
@@ -322,6 +334,7 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   generation.counters = driver_.counters;
   generation.is_recorded = recorder_.has_value();
   generation.memory = memory_ ? &*memory_ : nullptr;
+  if (generation.exact_rows) set_memory_of(*generation.exact_rows, membership);
   generation.checkpoints = checkpoints_.get();
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
   generation.has_initial_values = !membership.begun && !resumed_;
@@ -341,6 +354,16 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   leaders_record_files_ = leads ? record_files_.get() : nullptr;
 }
 
+// Unless its limit is its own already, a node has an equal share of its machine's.
+void Node::set_memory_of(steps::HeldRows& rows, const Membership& membership) {
+  const uint64_t machine = membership.members[*membership.rank_of(self_)].domain.machine;
+  const auto nodes = std::ranges::count_if(
+      membership.members, [&](const Member& other) { return other.domain.machine == machine; });
+  const bool is_own = config_.cluster.memory_mb > 0 || !attachment_.sending_store;
+  rows.memory_limit = memory_->limit() / (is_own ? 1 : static_cast<uint64_t>(nodes));
+  rows.room = room_for_exact_rows(rows, *memory_, {});
+}
+
 RunReport& Node::report() {
   if (report_) return *report_;
   const auto before_summary = [this](Summary& summary) {
@@ -348,7 +371,7 @@ RunReport& Node::report() {
     summary.convictions = workers_[0]->program.convictions;
     if (checkpoints_) summary.checkpoints = checkpoints_->totals();
   };
-  const bool continues = attachment_.flags.resume || has_had_membership_;
+  const bool continues = attachment_.flags.resume || !members_.empty();
   report_ = std::make_unique<RunReport>(setup_, attachment_.flags, declared(), driver_.simulated,
                                         continues, before_summary);
   if (!recorder_ || !setup_.config.writes_files) return *report_;

@@ -98,6 +98,7 @@ class Node {
   void open_run(bool joins_later);
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
   void configure_generation(NodeGeneration& generation, const Membership& membership);
+  void set_memory_of(steps::HeldRows& rows, const Membership& membership);
   RunReport& report();
 
   const NodeSetup& setup_;
@@ -110,7 +111,7 @@ class Node {
   std::atomic<bool> has_reported_ready_ = false;
 
   Attachment attachment_;
-  bool has_had_membership_ = false;
+  std::vector<Member> members_;  // of the latest generation
   bool joined_running_job_ = false;
   // Unset in simulations, in runs without files, and until this node knows its run.
   std::optional<RunFolder> folder_;

@@ -37,7 +37,8 @@ NodeState::NodeState(const EngineConfig& config,
       declared_(*worker_declarations_[0]),
       self_(self),
       large_bytes_(large_bytes),
-      sampling_(declared_.samplers(), config.sync.sampling, config.seed) {
+      sampling_(declared_.exact_steps() ? std::vector<SamplerSpec>() : declared_.samplers(),
+                config.sync.sampling, config.seed) {
   if (auto options = declared_.exact_steps()) {
     options->tuning = tuning;
     options->only_warns = config.cluster.warns_of_mismatch;
@@ -56,8 +57,8 @@ NodeState::NodeState(const EngineConfig& config,
 }
 
 void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start start) {
-  TableSetup setup{declared_.table_options(), sampling_, declared_.replication_factor(),
-                   cache_bytes_of(config_)};
+  TableSetup setup{declared_.table_options(), sampling_,
+                   trains_tables() ? declared_.replication_factor() : 1, cache_bytes_of(config_)};
   // The tables share the limit, so that the pause after a failure does not grow with their number.
   for (TableOptions& table : setup.tables) table.large_bytes = large_bytes_ / setup.tables.size();
   tables_.reset();  // so that the old and the new rows are not in memory at once
@@ -135,6 +136,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   core.replace(StateMachineId::table, nullptr);
   core.replace(StateMachineId::average, nullptr);
   core.replace(StateMachineId::steps, nullptr);
+  step_machine_ = nullptr;
   end_generation();
   if (steps_ && before_training && !steps_->has_model) start_steps(storage.resumed);
   if (before_training) finished_totals_.clear();
@@ -152,6 +154,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   (declared_.borrows_replicas() ? generation_->borrowed_replicas : generation_->replicas) =
       replicas_.get();
   generation_->steps = steps_.get();
+  if (steps_ && steps_->rows) generation_->exact_rows = &*steps_->rows;
   generation_->leader = membership.members[0];
   generation_->self = membership.members[place.self.value];
   finished_totals_.resize(config_.cluster.workers);
@@ -187,7 +190,14 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
 
 void NodeState::start_steps(const Resumed* resumed) {
   steps_->has_model = true;
+  if (steps_->rows) {
+    const Manifest* const manifest = resumed ? &resumed->checkpoint.manifest() : nullptr;
+    steps_->rows->set_origin({resumed ? rows_of(resumed->checkpoint) : nullptr,
+                              bytes_of_tables(declared_.specs(), manifest)});
+  }
   if (!resumed) return;
+  steps_->starts_from_saved_model = resumed->checkpoint.manifest().sequence == 0;
+  if (steps_->starts_from_saved_model) return restore_borrowed(resumed->checkpoint, declared_);
   StoredProgramState stored = *resumed->checkpoint.program_state();
   steps_->open = decode_state_note(stored.note).open;
   if (steps_->accumulator.is_compressed() && !stored.grid.empty())
@@ -197,9 +207,19 @@ void NodeState::start_steps(const Resumed* resumed) {
 
 void NodeState::make_steps(NodeCore& core, const Membership& membership,
                            const steps::ClusterLink& cluster) {
-  core.replace(StateMachineId::steps,
-               std::make_unique<steps::StepStateMachine>(*steps_, tables_->place().self,
-                                                         membership.members, cluster));
+  auto machine = std::make_unique<steps::StepStateMachine>(*steps_, tables_->place().self,
+                                                           membership.members, cluster);
+  step_machine_ = machine.get();
+  core.replace(StateMachineId::steps, std::move(machine));
+}
+
+Drain NodeState::drain(std::span<const NodeId> nodes) {
+  if (!step_machine_ || !steps_->rows) return Drain::complete;
+  std::vector<NodeId> ranks;
+  for (const NodeId node : nodes) {
+    if (const auto rank = membership_.rank_of(node)) ranks.push_back(NodeId{*rank});
+  }
+  return step_machine_->drain(ranks);
 }
 
 // No worker runs here any more. The state machines only hand the node's state to the others.

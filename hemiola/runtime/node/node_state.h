@@ -45,6 +45,8 @@ class NodeState {
   bool lacks_model() const;
   // Also true while a model that differs from the others' is being replaced.
   bool awaits_model() const;
+  // On the leader of exact steps: see steps::RowPlanner::drain().
+  Drain drain(std::span<const NodeId> nodes);
   bool waits_for_device() const { return steps_ && steps_->waits_for_device; }
   // REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
@@ -77,6 +79,7 @@ class NodeState {
   std::unique_ptr<ReplicaSet> replicas_;
   bool has_loaded_borrowed_replicas_ = false;
   std::unique_ptr<steps::NodeSteps> steps_;
+  steps::StepStateMachine* step_machine_ = nullptr;  // of this generation
   std::unique_ptr<RowSource> lost_rows_;
   std::unique_ptr<NodeGeneration> generation_;
   // By local worker, over all finished generations.

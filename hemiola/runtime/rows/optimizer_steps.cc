@@ -59,14 +59,16 @@ void OptimizerSteps::set_learning_rate(TableId table, double rate) {
   progress_of(table).learning_rate = rate;
 }
 
+float OptimizerSteps::learning_rate(TableId table) {
+  const double rate = progress_of(table).learning_rate;
+  return rate < 0 ? declared_.table(table).spec.optimizer.learning_rate : static_cast<float>(rate);
+}
+
 OptimizerStep OptimizerSteps::next_step(TableId table) {
   const TableSpec& spec = declared_.table(table).spec;
   if (spec.optimizer.adds()) return {};
   if (spec.optimizer.kind == RowOptimizer::Kind::adam) pushed_with_adam_.insert(table.value);
-  OptimizerProgress& progress = progress_of(table);
-  const float rate = progress.learning_rate < 0 ? spec.optimizer.learning_rate
-                                                : static_cast<float>(progress.learning_rate);
-  return optimizer_step(spec.optimizer, rate, ++progress.pushes);
+  return optimizer_step(spec.optimizer, learning_rate(table), ++progress_of(table).pushes);
 }
 
 }  // namespace hemiola::runtime

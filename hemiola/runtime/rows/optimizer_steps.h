@@ -19,6 +19,7 @@ class OptimizerSteps {
 
   void add_table(TableId table, Variables& variables);
   void set_learning_rate(TableId table, double rate);
+  float learning_rate(TableId table);
   OptimizerStep next_step(TableId table);
 
   // Adam's bias correction depends on the count of pushes. Whenever the workers synchronise, they

@@ -2,12 +2,17 @@
 
 #include <utility>
 
+#include "hemiola/steps/rows/held_rows.h"
+
 namespace hemiola::runtime {
 
 // The workers of a node take its partitions in turn.
 std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) {
   const uint32_t workers = generation.place().workers_per_node;
-  std::vector<PartitionView> owned = generation.node.tables.owned_partitions(table), own;
+  steps::HeldRows* const exact_rows = generation.node.exact_rows;
+  std::vector<PartitionView> own, owned = exact_rows
+                                              ? exact_rows->views_to_save(table, false)
+                                              : generation.node.tables.owned_partitions(table);
   for (size_t i = generation.port.worker().value % workers; i < owned.size(); i += workers) {
     own.push_back(std::move(owned[i]));
   }

@@ -90,6 +90,8 @@ void RowAccess::read_for_program(WorkerGeneration& generation, TableId table,
                                  std::span<const Key> keys, std::span<float> into) {
   if (keys.empty()) return;
   if (Client* client = client_of(generation)) return client->pull(table, keys, into);
+  if (declared_.has_exact_tables())
+    return read_exact(generation, {{table, keys, {into.data(), declared_.table(table).length}}});
   read(for_reading(generation), table, keys, into);
   const size_t length = declared_.table(table).length, dim = declared_.table(table).spec.values();
   if (!declared_.averages_tables() || has_changed_ || dim == length) return;
@@ -97,6 +99,15 @@ void RowAccess::read_for_program(WorkerGeneration& generation, TableId table,
   for (size_t i = 0; i < keys.size(); ++i) {
     std::copy(rows_[i] + dim, rows_[i] + length, &into[i * length + dim]);
   }
+}
+
+void RowAccess::read_exact(WorkerGeneration& generation,
+                           std::vector<steps::ReadRows::Part> parts) const {
+  generation.finish_if_concluded();
+  steps::ReadRows call;
+  call.step = steps_done();
+  call.parts = std::move(parts);
+  call_steps(generation, call);
 }
 
 void RowAccess::add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,

@@ -2,11 +2,13 @@
 // block before it changes a row, so a membership change finds it either done or not begun.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <vector>
 
 #include "hemiola/runtime/rows/stamps.h"
 #include "hemiola/runtime/worker/generation.h"
+#include "hemiola/steps/calls.h"
 #include "hemiola/table/client.h"
 
 namespace hemiola::runtime {
@@ -35,9 +37,10 @@ class RowAccess {
   Parameters& for_reading(WorkerGeneration& generation) const {
     return has_changed_ ? generation.state->training() : generation.state->evaluation();
   }
-  // Null if the tables are averaged or rotate.
+  // Null if the tables are averaged, rotate or take exact steps.
   Client* client_of(WorkerGeneration& generation) const {
-    return declared_.rotates() ? nullptr : generation.state->client();
+    return declared_.rotates() || declared_.has_exact_tables() ? nullptr
+                                                               : generation.state->client();
   }
 
   // The result is valid until the next call.
@@ -46,6 +49,10 @@ class RowAccess {
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
   void read_for_program(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
                         std::span<float> into);
+  // For the tables of exact steps, in one round trip.
+  void read_exact(WorkerGeneration& generation, std::vector<steps::ReadRows::Part> parts) const;
+  std::function<uint64_t()> steps_done;
+
   // Adds `factor` * (`values` - `base`), and sets `base`, which may be null, to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);

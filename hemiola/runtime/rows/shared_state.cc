@@ -25,7 +25,7 @@ class SharedTables final : public SharedState {
   Parameters& evaluation() override { return params_; }
   Client* client() override { return &client_; }
   void barrier() override {
-    if (!declared_.tables().empty()) return client_.barrier();
+    if (client_.tables().size() > 0) return client_.barrier();
     const Instant start = port_.now();
     client_.barrier();
     idle_ = idle_ + (port_.now() - start);

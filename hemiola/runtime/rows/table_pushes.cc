@@ -19,11 +19,28 @@ void TablePushes::check_push(const TablePart& part) const {
     throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
                             declared.spec.name));
   }
+  if (declared_.has_exact_tables() && (!gradients_ || declared.spec.optimizer.adds())) {
+    throw Error(fmt::format("`{}` takes exact steps, so {}", declared.spec.name,
+                            gradients_
+                                ? "it needs an optimizer for a push, such as sgd(0.1)"
+                                : "push to it only in a micro-batch, before its contribution"));
+  }
+}
+
+void TablePushes::collect(const TablePart& part) {
+  steps::RowGradient& gradient =
+      gradients_->emplace_back(part.table, optimizers_.learning_rate(part.table));
+  gradient.set_to_sum(batcher_.batch_of(part.keys), {&part.updates, 1},
+                      declared_.table(part.table).length);
 }
 
 void TablePushes::push(std::span<const TablePart> parts) {
   check_parts(declared_, parts);
   for (const TablePart& part : parts) check_push(part);
+  if (declared_.has_exact_tables()) {
+    for (const TablePart& part : parts) collect(part);
+    return;
+  }
   steps_.clear();
   for (const TablePart& part : parts) steps_.push_back(optimizers_.next_step(part.table));
   size_t parts_done = 0;  // a repeated attempt must not add these parts again

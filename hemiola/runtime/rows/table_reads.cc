@@ -74,6 +74,7 @@ std::vector<Pulled> TableReads::pull(std::span<const TablePart> parts, table::Re
   std::vector<Pulled> pulled;
   slot_.until_done([&](WorkerGeneration& generation) {
     Client* const client = access_.client_of(generation);
+    std::vector<steps::ReadRows::Part> exact_reads;
     reads_.clear();
     pulled.clear();
     for (const TablePart& part : parts) {
@@ -81,10 +82,16 @@ std::vector<Pulled> TableReads::pull(std::span<const TablePart> parts, table::Re
       table::KeyBatch& batch = make_room(generation, part.table, part.keys, false, *copies);
       reads_.push_back(
           {part.table, &batch, {copies->values.data(), declared_.table(part.table).length}});
-      if (!client) access_.read_for_program(generation, part.table, batch.keys, copies->values);
+      if (declared_.has_exact_tables()) {
+        copies->keys.assign(batch.keys.begin(), batch.keys.end());  // the batcher reuses its memory
+        exact_reads.push_back({part.table, copies->keys, reads_.back().out});
+      } else if (!client) {
+        access_.read_for_program(generation, part.table, batch.keys, copies->values);
+      }
       pulled.push_back(view_of<const float>(part.table, copies));
     }
     if (client) client->pull(reads_, kind);
+    if (!exact_reads.empty()) access_.read_exact(generation, std::move(exact_reads));
   });
   return pulled;
 }
@@ -117,6 +124,8 @@ void TableReads::prefetch(std::span<const TablePart> parts, uint32_t steps) {
 
 void TableReads::check_edit(TableId table) const {
   const DeclaredTable& declared = declared_.table(table);
+  if (declared_.has_exact_tables())
+    throw Error(fmt::format("`{}` takes exact steps: use push(), not edit()", declared.spec.name));
   if (!declared.exact && declared.spec.optimizer.adds() && !declared.growth.any()) return;
   throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
                           declared.exact          ? "is exact"

@@ -29,7 +29,7 @@ class TableReads {
  private:
   // The rows of one pull() or edit().
   struct Copies {
-    std::vector<Key> keys;         // of edited rows, each once
+    std::vector<Key> keys;         // each once, if they are needed later
     std::vector<uint32_t> places;  // for each key of the call: its index among the distinct keys
     std::vector<float> memory;     // the storage for `values` and `base`
     std::span<float> values;       // one row for each distinct key

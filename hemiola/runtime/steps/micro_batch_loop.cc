@@ -48,6 +48,7 @@ std::optional<uint32_t> MicroBatchLoop::next() {
     next_exact();
   }
   if (computing_) {
+    pushes_.begin_micro_batch();
     meter_.begin_micro_batch(model_.steps_done(), model_.micro_batches());
     meter_.work.begin(WorkNote::Kind::micro_batch, model_.steps_done(), *computing_);
   }
@@ -92,6 +93,7 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
   require_valid(contribution);
   const uint32_t index = *std::exchange(computing_, std::nullopt);
   meter_.work.end();
+  std::vector<steps::RowGradient> rows = pushes_.end_micro_batch();
   if (model_.is_local()) {
     local_.add(contribution);
     slot_.try_once(
@@ -107,7 +109,7 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
     if (!meet(generation)) return;
     if (is_audit) {
       steps::AnswerAudit call;
-      call.answer = model_.answer_for(contribution);
+      call.answer = model_.answer_for(contribution, rows);
       return call_steps(generation, call);
     }
     steps::ClaimMicroBatch claim;
@@ -115,7 +117,8 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
     call_steps(generation, claim);
     if (!claim.claim.accepted) return;
     steps::ReportMicroBatch report;
-    report.report = generation.node.steps->add(index, model_.micro_batches(), contribution);
+    report.report =
+        generation.node.steps->add(index, model_.micro_batches(), contribution, std::move(rows));
     is_added = true;
     call_steps(generation, report);
   };

@@ -12,12 +12,14 @@ namespace hemiola::runtime {
 class MicroBatchLoop {
  public:
   MicroBatchLoop(WorkerSlot& slot, EpochRecords& records, ProgramModel& model, StepMeeting& meeting,
-                 LocalSteps& local, Boundaries& boundaries, MeteredWorker& meter)
+                 LocalSteps& local, TablePushes& pushes, Boundaries& boundaries,
+                 MeteredWorker& meter)
       : slot_(slot),
         records_(records),
         model_(model),
         meeting_(meeting),
         local_(local),
+        pushes_(pushes),
         boundaries_(boundaries),
         meter_(meter) {}
 
@@ -39,6 +41,7 @@ class MicroBatchLoop {
   ProgramModel& model_;
   StepMeeting& meeting_;
   LocalSteps& local_;
+  TablePushes& pushes_;
   Boundaries& boundaries_;
   MeteredWorker& meter_;
   std::optional<uint32_t> computing_;  // it awaits its contribute()

@@ -28,16 +28,6 @@ uint64_t hash_of_processor() {
 
 }  // namespace
 
-void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
-  const Instant start = generation.port.now();
-  try {
-    generation.port.call(call);
-  } catch (const Error& error) {
-    generation.fail(error);
-  }
-  generation.idle = generation.idle + (generation.port.now() - start);
-}
-
 Instant busy_time(WorkerGeneration& generation) {
   return Instant{generation.port.peek_time().ns - generation.idle.ns};
 }
@@ -62,6 +52,8 @@ void ProgramModel::fetch(WorkerGeneration& generation) {
   steps::FetchState fetch;
   call_steps(generation, fetch);
   fetched_ = std::move(fetch.snapshot);
+  if (node_->starts_from_saved_model && model_.averaged.copy_to_model)
+    model_.averaged.copy_to_model();
 }
 
 // An emergency checkpoint already has the changes that the program makes between the start of a
@@ -135,8 +127,9 @@ ProgramModel::Hashes ProgramModel::hashes() const {
   return {{weights, std::move(sketch), rounding()}, model_.weights ? hash() : 0};
 }
 
-steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution) const {
-  steps::AuditAnswer answer = steps::answer_for(contribution, model_.tensors);
+steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution,
+                                            std::span<const steps::RowGradient> rows) const {
+  steps::AuditAnswer answer = steps::answer_for(contribution, model_.tensors, rows);
   answer.opinion.rounding = rounding();
   answer.expects_overflow = model_.expects_overflow && model_.expects_overflow();
   return answer;

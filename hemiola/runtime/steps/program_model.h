@@ -14,8 +14,6 @@
 
 namespace hemiola::runtime {
 
-// An error in the call fails the worker.
-void call_steps(WorkerGeneration& generation, steps::StepCall& call);
 // A clock that stands still while the worker waits for others.
 Instant busy_time(WorkerGeneration& generation);
 
@@ -51,7 +49,8 @@ class ProgramModel {
   };
   Hashes hashes() const;
   uint64_t hash_of_weights() const { return model_.weights ? model_.weights().hash : hash(); }
-  steps::AuditAnswer answer_for(const Contribution& contribution) const;
+  steps::AuditAnswer answer_for(const Contribution& contribution,
+                                std::span<const steps::RowGradient> rows) const;
   std::vector<Conviction> convictions;  // of the whole run
 
   bool last_step_was_finite() const;

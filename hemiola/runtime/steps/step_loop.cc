@@ -6,6 +6,8 @@
 #include <cmath>
 #include <utility>
 
+#include "hemiola/runtime/rows/exact_tables.h"
+
 namespace hemiola::runtime {
 
 std::optional<uint64_t> StepLoop::first(const void* handle, uint64_t count,
@@ -83,6 +85,7 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
   ++loop_.step;
   mark();
   const auto attempt = [&](WorkerGeneration& generation) {
+    watch_exact_tables(generation);
     display_.after_step(generation, loop_, model_.last_step(),
                         model_.is_local() ? local_.micro_batches_of_step() : 0);
     const auto examples = local_.take_trained_examples();

@@ -18,7 +18,8 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr uint64_t kMaxRows = UINT32_MAX - 1, kMaxRowLength = 1 << 24;
-constexpr size_t kReplicaRow = 256;  // floats in a row of a replica's table
+constexpr const char* kWeightsOfExactSteps = "dense";  // the table that stores them
+constexpr size_t kReplicaRow = 256;                    // floats in a row of a replica's table
 // Limits on the number of rounds of "merge" in an epoch. With fewer rounds the nodes learn worse.
 constexpr uint64_t kMinMergeRounds = 8, kMaxMergeRounds = 1 << 16;
 
@@ -173,6 +174,11 @@ void describe_scheme(const AverageOptions& scheme, size_t values, steps::Options
                                : need_all_nodes;
 }
 
+TableShape shape_of_replica(size_t values) {
+  const size_t length = std::min(values, kReplicaRow);
+  return {.rows = (values + length - 1) / length, .dim = length};
+}
+
 void require_nodes_for_compression(const SyncOptions& sync) {
   if (!sync.scheme->shared || sync.average.codec == CodecRule::Kind::none) return;
   throw Error("sync.compress = \"" + sync.average.codec.name() +
@@ -257,7 +263,6 @@ TableId Declarations::add(DeclaredTable table) {
   for (const DeclaredTable& other : tables_) {
     if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
   }
-  require_nodes_for_compression(config_.sync);
   if (needs_parameter_server(spec)) require_parameter_server(table, config_.sync);
   if (!spec.optimizer.adds()) require_valid_optimizer(table);
   text_ += fmt::format("table {} = {}, {} rows of {} from {}{}", tables_.size() + 1, spec.name,
@@ -289,10 +294,9 @@ std::optional<TableId> Declarations::add_replica(const std::string& name, std::s
     throw Error(fmt::format("replica `{}` has {} values, so it cannot have {} statistics", name,
                             values.size(), statistics));
   }
-  const size_t length = std::min(values.size(), kReplicaRow);
-  TableShape shape{.rows = (values.size() + length - 1) / length, .dim = length};
+  TableShape shape = shape_of_replica(values.size());
   if (!scheme_can_borrow()) {
-    std::vector<float> padded(shape.rows * length);
+    std::vector<float> padded(shape.rows * shape.dim);
     std::ranges::copy(values, padded.begin());
     shape.init = hemiola::values(std::move(padded));
   }
@@ -368,6 +372,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   }
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};
+  exact_weights_ = model.averaged;
   if (config_.sync.averages()) {
     describe_scheme(config_.sync.average, model.averaged.values.size(), *exact_steps_);
   } else {
@@ -389,11 +394,41 @@ void Declarations::describe(Description description) {
   description_ = std::move(description);
 }
 
-void Declarations::close() {
-  if (exact_steps_ && !tables_.empty()) {
+void Declarations::close_exact_tables() {
+  for (const NamedSetting& setting : config_.named) {
+    const std::string& key = setting.key;
+    const bool applies =
+        key == "sync.copies" ||
+        (key == "sync.sampling" && config_.sync.sampling->kind == SamplingRule::Kind::independent);
+    if (applies || !(key == "sync.scheme" || key == "sync.strict" || is_table_setting(key)))
+      continue;
     throw Error(
-        fmt::format("a program with exact steps cannot have tables or replicas such as `{}`",
-                    tables_[0].spec.name));
+        fmt::format("table `{}` takes exact steps, to which {} does not apply; leave that out{}",
+                    tables_[0].spec.name, key,
+                    key == "sync.scheme" ? "" : ", or choose a scheme such as ssp(3)"));
+  }
+  if (!replicas_.empty() || !hooks_.empty())
+    throw Error("a program with exact steps cannot have a replica() or a hook()");
+  std::vector<TableOptions> tables;
+  for (const DeclaredTable& table : tables_) {
+    if (table.exact || !table.details.partitions.empty()) {
+      throw Error(fmt::format("table `{}` takes exact steps, so leave out `{}`", table.spec.name,
+                              table.exact ? "exact" : "partitions"));
+    }
+    tables.push_back({.spec = table.spec, .growth = table.growth});
+  }
+  if (const size_t weights = exact_weights_.values.size(); weights > 0)
+    replicas_.push_back(
+        {exact_weights_, add_table(kWeightsOfExactSteps, shape_of_replica(weights))});
+  exact_steps_->tables = std::move(tables);
+  exact_steps_->copies = replication_factor();
+}
+
+void Declarations::close() {
+  if (has_exact_tables()) {
+    close_exact_tables();
+  } else if (!tables_.empty()) {
+    require_nodes_for_compression(config_.sync);
   }
   for (const DeclaredTable& table : tables_) {
     if (!averages_tables() || !needs_parameter_server(table.spec)) continue;
@@ -427,7 +462,7 @@ JobData Declarations::job_data() const {
 }
 
 bool Declarations::trains_tables() const {
-  if (tables_.empty() || averages_tables()) return false;
+  if (tables_.empty() || averages_tables() || exact_steps_) return false;
   return !borrows_replicas() || tables_.size() > replicas_.size();
 }
 
@@ -457,7 +492,7 @@ bool Declarations::is_replica(const DeclaredTable& candidate) const {
 // Under an averaging scheme sync.copies defaults to 1, which assumes that no tables are trained. A
 // job that does train tables gets the default of the parameter server instead.
 uint32_t Declarations::replication_factor() const {
-  if (!trains_tables()) return 1;
+  if (!trains_tables() && !has_exact_tables()) return 1;
   if (!config_.sync.averages() || config_.has_named("sync.copies")) return config_.sync.copies;
   return config_.survives() ? 2 : 1;
 }
@@ -468,7 +503,8 @@ bool Declarations::has_stamps() const {
 }
 
 bool Declarations::expires_rows() const {
-  return std::ranges::any_of(tables_, [](auto& t) { return t.growth.expire_after > 0; });
+  return trains_tables() &&
+         std::ranges::any_of(tables_, [](auto& t) { return t.growth.expire_after > 0; });
 }
 
 bool Declarations::rotates() const {
@@ -477,6 +513,7 @@ bool Declarations::rotates() const {
 }
 
 std::vector<TableOptions> Declarations::table_options() const {
+  if (exact_steps_) return {};
   const SyncOptions& sync = config_.sync;
   require_known_tables("sync.tables", sync.tables, *this);
   require_known_tables("sync.placements", sync.placements, *this);

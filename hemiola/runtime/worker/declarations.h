@@ -32,7 +32,7 @@ struct DeclaredTable {
 
 struct DeclaredReplica {
   AveragedValues memory;
-  // Stores the array, cut into rows. A model trained in exact steps has none.
+  // Stores the array, cut into rows. A model of exact steps has none, unless it has other tables.
   std::optional<TableId> table;
 };
 
@@ -89,7 +89,9 @@ class Declarations {
   }
   // For ClusterOptions::state_machines: the tables', and that of the replicas if there are any.
   uint32_t state_machines() const { return borrows_replicas() || averages_tables() ? 2 : 1; }
-  // If not, the node's tables serve only for saving and barriers.
+  // If so, the rows belong to the steps (steps/rows/), and the node's TableSet is empty.
+  bool has_exact_tables() const { return exact_steps_ && !tables_.empty(); }
+  // If not, the node's TableSet serves only for saving and barriers.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
   // The larger of averaged_values() and the floats summed in an exact step.
@@ -114,6 +116,7 @@ class Declarations {
 
  private:
   TableId add(DeclaredTable table);
+  void close_exact_tables();
   // Under "merge" a node's workers share one replica, so it cannot be in each one's own memory.
   bool scheme_can_borrow() const {
     return config_.sync.averages() && !config_.sync.average.rule.merges();
@@ -126,6 +129,7 @@ class Declarations {
   std::vector<DeclaredHook> hooks_;
   std::optional<steps::Options> exact_steps_;
   uint64_t digest_of_exact_model_ = 0;
+  AveragedValues exact_weights_;
   Description description_;
   Fingerprints fingerprints_;
   std::string text_;

@@ -8,6 +8,7 @@
 #include "hemiola/core/exit_status.h"
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/node/memory_limit.h"
+#include "hemiola/steps/rows/held_rows.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::runtime {
@@ -34,7 +35,7 @@ void WorkerGeneration::begin() {
     return;
   }
   stop_if_short_of_memory();
-  if (node.memory && !node.first_pass) check_memory_for_new_share();
+  if (node.memory && !node.first_pass && !node.exact_rows) check_memory_for_new_share();
   if (!node.has_initial_values) reseed_samplers();
   state->barrier();
   state->run_hooks(Hook::When::start);
@@ -71,11 +72,20 @@ void WorkerGeneration::watch_memory() {
   stop_if_short_of_memory();
 }
 
+TableSet::Memory WorkerGeneration::table_memory() const {
+  if (!node.exact_rows) return node.tables.memory();
+  const uint64_t bytes = node.exact_rows->bytes;
+  const auto owned =
+      static_cast<uint64_t>(static_cast<double>(bytes) * node.exact_rows->share_to_save);
+  return {.owned_bytes = owned, .backup_bytes = bytes - owned};
+}
+
 void WorkerGeneration::stop_if_short_of_memory(uint64_t incoming_bytes) {
   if (!node.memory) return;
-  const TableSet::Memory used = node.tables.memory();
+  const TableSet::Memory used = table_memory();
   const MemoryWatch::Rows rows{used.owned_bytes + used.backup_bytes, incoming_bytes};
-  if (!node.memory->runs_short(rows, place().nodes, port.now())) return;
+  // Exact steps leave a small table to the other nodes if this one has no room.
+  if (!node.memory->runs_short(rows, node.exact_rows ? 1 : place().nodes, port.now())) return;
   StopJob stop;
   port.call(stop);
 }
@@ -203,6 +213,16 @@ record::ProcessUsage WorkerGeneration::row_reads() const {
   if (node.replicas) take_staleness(state->delays());
   if (node.borrowed_replicas && reads.staleness_count == 0) take_staleness(averaging.delays);
   return reads;
+}
+
+void call_steps(WorkerGeneration& generation, Call& call) {
+  const Instant start = generation.port.now();
+  try {
+    generation.port.call(call);
+  } catch (const Error& error) {
+    generation.fail(error);
+  }
+  generation.idle = generation.idle + (generation.port.now() - start);
 }
 
 RunTotals totals_of_all_workers(WorkerGeneration& generation) {

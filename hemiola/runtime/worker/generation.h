@@ -20,8 +20,9 @@
 namespace hemiola {
 class ModelSaver;
 namespace steps {
+class HeldRows;
 struct NodeSteps;
-}
+}  // namespace steps
 }  // namespace hemiola
 
 namespace hemiola::runtime {
@@ -43,6 +44,7 @@ struct NodeGeneration {
   ReplicaSet* replicas = nullptr;
   ReplicaSet* borrowed_replicas = nullptr;
   steps::NodeSteps* steps = nullptr;
+  steps::HeldRows* exact_rows = nullptr;  // those of `steps`, if it has any
   uint64_t number = 0;
   Member self = {}, leader = {};
   std::string folder = {};
@@ -54,7 +56,7 @@ struct NodeGeneration {
   RunReport* report = nullptr;         // only on the leader
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // likewise
-  MemoryWatch* memory = nullptr;       // set if the job trains tables
+  MemoryWatch* memory = nullptr;       // set if the job trains tables, in whichever way
 
   // The pass at which the job starts or resumes, unless work had begun before this generation.
   std::optional<uint32_t> first_pass = {};
@@ -123,6 +125,8 @@ class WorkerGeneration {
   void allow_rebalancing();
   // Stops the job before the tables exhaust this node's memory. Cheap enough for every block.
   void watch_memory();
+  void stop_if_short_of_memory(uint64_t incoming_bytes = 0);
+  TableSet::Memory table_memory() const;
 
   WorkerTotals totals();  // of this generation
   WorkerTotals& earlier_totals() {
@@ -159,7 +163,6 @@ class WorkerGeneration {
  private:
   void reseed_samplers();
   void require_same_start() const;
-  void stop_if_short_of_memory(uint64_t incoming_bytes = 0);
   void check_memory_for_new_share();
 
   const PositionTracker& position_;
@@ -169,6 +172,8 @@ class WorkerGeneration {
   Instant next_memory_check_;
 };
 
+// For the state machine of steps. An error in the call fails the worker.
+void call_steps(WorkerGeneration& generation, Call& call);
 // Collective.
 RunTotals totals_of_all_workers(WorkerGeneration& generation);
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "hemiola/core/types.h"
 
@@ -30,6 +31,8 @@ class RowSource {
   // For a sparse table. The order must be the same on all nodes, because a backup must store the
   // rows in the same order as the owner.
   virtual void each_in_partition(TableId table, uint32_t partition, const Visit& visit) = 0;
+  // See PushCounts::entries().
+  virtual std::vector<uint64_t> push_counts(TableId, uint32_t /*partition*/) { return {}; }
   virtual void close() {}
 };
 

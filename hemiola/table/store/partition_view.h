@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstring>
+#include <functional>
 #include <memory>
 #include <span>
 #include <vector>
@@ -26,6 +27,9 @@ struct PartitionView {
   uint64_t key_step = 0;
   // Keeps the rows allocated if the partition can move to another node while the view exists.
   std::shared_ptr<const void> memory;
+  // If set, the rows may change at any time, and must be read from the copy that this returns.
+  std::function<PartitionView()> frozen_copy = {};
+  std::vector<uint64_t> push_counts = {};  // PushCounts::entries(), if they are to be saved
 
   std::span<float> row(uint32_t i) const {
     const auto at = layout.position_of(i);

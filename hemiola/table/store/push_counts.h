@@ -5,8 +5,8 @@
 // can be too low, but never too high.
 #pragma once
 
-#include <array>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "hemiola/table/store/partitioning.h"
@@ -22,7 +22,12 @@ class PushCounts {
   uint32_t add(uint64_t hash, size_t capacity);
   void forget(uint64_t hash);
 
-  size_t bytes() const { return buckets_.size() * sizeof(Bucket); }
+  // The whole state. assign() returns false, and changes nothing, unless entries() could return
+  // this.
+  std::span<const uint64_t> entries() const { return entries_; }
+  bool assign(std::span<const uint64_t> entries);
+
+  size_t bytes() const { return entries_.size() * sizeof(uint64_t); }
 
  private:
   // An entry is (hash << 8) | count, or 0 if it is free. The bits of the hash that are shifted out
@@ -32,14 +37,20 @@ class PushCounts {
   static_assert(kCountBits <= kPartitionBits);
   static constexpr size_t kBucketSize = 8;
   // The most recent entry is first, and free ones are last.
-  using Bucket = std::array<uint64_t, kBucketSize>;
+  using Bucket = std::span<uint64_t, kBucketSize>;
 
-  size_t bucket_of(uint64_t hash) const { return hash & (buckets_.size() - 1); }
-  // Returns kBucketSize if the key has no entry.
-  static size_t position_in(const Bucket& bucket, uint64_t hash);
+  // Of the key's bucket, among `entries` entries.
+  static size_t start_of(uint64_t hash, size_t entries) {
+    return (hash & (entries / kBucketSize - 1)) * kBucketSize;
+  }
+  Bucket bucket_of(uint64_t hash) {
+    return Bucket(&entries_[start_of(hash, entries_.size())], kBucketSize);
+  }
+  // Returns kBucketSize if the key has no entry in its bucket.
+  size_t position_of(uint64_t hash) const;
   void grow();
 
-  std::vector<Bucket> buckets_;  // their number is 0 or a power of two
+  std::vector<uint64_t> entries_;  // of no bucket, or of a power of two of them
 };
 
 }  // namespace hemiola::table

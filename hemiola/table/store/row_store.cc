@@ -4,6 +4,7 @@
 #include <bit>
 #include <mutex>
 
+#include "hemiola/error.h"
 #include "hemiola/table/store/key_index.h"
 #include "hemiola/unstable/kernels/vec.h"
 
@@ -123,6 +124,16 @@ size_t RowStore::bytes_of_push_counts() const {
   size_t bytes = 0;
   for (const PushCounts& counts : push_counts_) bytes += counts.bytes();
   return bytes;
+}
+
+std::span<const uint64_t> RowStore::push_counts(uint32_t partition) const {
+  return push_counts_.empty() ? std::span<const uint64_t>() : push_counts_[partition].entries();
+}
+
+void RowStore::set_push_counts(uint32_t partition, std::span<const uint64_t> entries) {
+  if (push_counts_.empty() || push_counts_[partition].assign(entries)) return;
+  throw Error("the counts for `admit_after` of table `" + shape_.spec.name +
+              "` are damaged; resume from an older checkpoint");
 }
 
 Key RowStore::key_of(const OwnedRow& row) const {

@@ -50,6 +50,10 @@ class RowStore {
 
   // The memory for counting pushes to missing rows. REQUIRES: lock() or lock_shared().
   size_t bytes_of_push_counts() const;
+  // See PushCounts::entries(); empty if the table counts nothing. The second throws Error if they
+  // are malformed. REQUIRES: a lock, as for the partition.
+  std::span<const uint64_t> push_counts(uint32_t partition) const;
+  void set_push_counts(uint32_t partition, std::span<const uint64_t> entries);
 
   // Returns the partition with this number, or nullptr if this node has no copy of it.
   Partition* partition(uint32_t number) const { return partitions_[number].get(); }

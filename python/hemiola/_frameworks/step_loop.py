@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import Any, cast
+from typing import Any
 
 import torch
 
@@ -18,7 +18,6 @@ from .._runtime import state as _state
 from ..torch import Run, Step
 from ..torch._data.samplers import seed_sampler
 from ..torch._data.stream import Batching, Stream, StreamPass, is_stream
-from ..torch._embeddings.modules import embeddings_in
 from ..torch._exact_loader import MAX_STEPS, ExactStep, warn_of_idle_nodes
 from ..torch._exact_run import ExactRun
 from ..torch._loader import load_examples, note_examples
@@ -36,12 +35,6 @@ def has_random_access(loader: Any) -> bool:
 
 def _has_stream(loader: Any) -> bool:
     return isinstance(loader, torch.utils.data.DataLoader) and is_stream(loader.dataset)
-
-
-def check_no_embeddings(model: torch.nn.Module) -> None:
-    if embeddings := embeddings_in(model):
-        raise Error(f"the model has the embedding `{embeddings[0].name}`, which the adapters for "
-                    "frameworks cannot train; write the loop with hemiola.torch.join()")
 
 
 def check_train_loader(loader: Any) -> None:
@@ -140,9 +133,12 @@ class StepLoop:
     def __init__(self, run: Run, loader: Any, *, batches_per_epoch: float, accumulation: int,
                  max_steps: float, seed: int) -> None:
         """An epoch ends before `batches_per_epoch`, which may be infinite, if its data does."""
+        if not isinstance(run, ExactRun):
+            raise Error("the adapters for frameworks train embeddings only in exact steps; leave "
+                        "the scheme out, or write the loop with hemiola.torch.join()")
         warn_of_idle_nodes(run, accumulation, f"accumulate the gradients of {run.workers} or more "
                            "batches, and make the batches smaller by the same factor")
-        self._run = cast(ExactRun, run)  # see check_no_embeddings()
+        self._run = run
         self._loader = loader
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation
@@ -171,6 +167,11 @@ class StepLoop:
     @property
     def is_local(self) -> bool:
         return self._run._stepper.engine.is_local
+
+    def scale_rates_of_rows(self, factor: float) -> None:
+        """Sets the learning rates of any embeddings to this multiple of the declared ones."""
+        if rows := self._run._stepper.rows:
+            rows.scale_learning_rates(factor)
 
     def begin(self) -> int | None:
         """Returns the number of the next step, and begins it if that has not happened yet.

@@ -163,7 +163,7 @@ class Run:
             admit_after: a sparse table stores a row only once its id has had this many pushes,
                 counted over all workers, and drops the earlier pushes. It may be up to 255.
             expire_after: a sparse table removes the rows that no push has changed for at least this
-                many steps. It does so in collective operations, such as the end of blocks().
+                many steps. Under a scheme it does so only in collective operations.
         """
         table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions,
                       admit_after, expire_after)
@@ -186,7 +186,7 @@ class Run:
 
     def sampler(self, table: Table, weights: Any = None) -> KeySampler:
         """Declares a sampler of a table with `rows`, in proportion to `weights` or uniform."""
-        return KeySampler(self._engine, table, weights)
+        return KeySampler(self._engine, table, weights, self._seed_of_draw)
 
     def describe(self, *, examples: int) -> None:
         """Declares the number of examples in an epoch, over all workers.
@@ -409,6 +409,9 @@ class Run:
             self.once(lambda: save_model_file(path, self._model_file))
         self._engine.flush_events()
 
+    def _seed_of_draw(self) -> int | None:
+        return None
+
     def _model_file(self) -> Sequence[Any]:
         if self._save_exact_state:
             return self._save_exact_state()
@@ -534,6 +537,9 @@ class Run:
         during the call. `checks` are the other functions of ExactModel, such as `hash`. An
         exception in one of the functions fails this node, and propagates.
         """
+        for name in checks.keys() - {"hash", "find_non_finite", "weights", "rounding",
+                                     "expects_overflow"}:
+            raise TypeError(f"_exact_steps() got an unexpected keyword argument {name!r}")
         checks.setdefault("find_non_finite", lambda: find_non_finite_array(save()))
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))
                                           for name, size, averaged in tensors],
@@ -541,6 +547,11 @@ class Run:
                           identity, state_file, averaged)
         self._save_exact_state = save
         return ExactSteps(self._engine)
+
+    def _describe_tensors(self, facts: Mapping[str, float]) -> None:
+        """Stores in the saved model where each tensor is in its replica."""
+        self._facts = facts
+        self._engine.call("describe", facts, 0)
 
     def _require_same(self, fingerprints: Iterable[Fingerprint]) -> None:
         """As Run::require_same() in C++."""

@@ -3,7 +3,7 @@
 During a change of the membership, their calls wait and then continue.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import numpy as np
@@ -194,9 +194,11 @@ class KeySampler:
     """Draws random rows of a table, for example negative samples. Run.sampler() makes it.
 
     The engine chooses the rows, so it can prefer those on this node (the setting sync.sampling).
+    In PyTorch's exact steps they depend only on the state of PyTorch's random generator.
     """
 
-    def __init__(self, engine: Engine, table: Table, weights: Any):
+    def __init__(self, engine: Engine, table: Table, weights: Any,
+                 next_seed: Callable[[], int | None]):
         number = number_of(table, engine)
         what = f"the weights for sampling `{table.name}`"
         floats = as_floats(() if weights is None else weights, what)
@@ -206,8 +208,10 @@ class KeySampler:
             if not (np.isfinite(floats).all() and floats.min() >= 0 and floats.max() > 0):
                 raise Error(f"{what} must be finite and not negative, and one must be above 0")
         self._engine, self._number = engine, engine.call("sampler", number, floats)
+        self._next_seed = next_seed
 
     def draw(self, count: int) -> np.ndarray:
         """Returns `count` ids, as int64. They may repeat."""
         return self._engine.call("draw", self._number,
-                                 whole_number(count, "the number of samples", 0, MAX_COUNT))
+                                 whole_number(count, "the number of samples", 0, MAX_COUNT),
+                                 self._next_seed())

@@ -13,8 +13,9 @@ from .._base.arrays import whole_number
 from .._core import Error
 from .._frameworks import reject_unsupported
 from .._frameworks.collectives import NotShareable
+from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
-from .._frameworks.step_loop import check_no_embeddings, check_train_loader
+from .._frameworks.step_loop import check_train_loader
 from .._runtime.epochs import Epochs
 from ..torch._refusals import NO_SHARDING, warn_of_missing_schedulers
 from ._output import SingleWriter
@@ -120,6 +121,11 @@ class Accelerator(SingleWriter):
         if iterations.is_complete:
             self.step_loss = iterations.step.loss
 
+    def clip_grad_norm_(self, *arguments: Any, **options: Any) -> Any:
+        if self.run:
+            warn_of_clipping(self.run.model, "clip_grad_norm_()")
+        return super().clip_grad_norm_(*arguments, **options)
+
     def gather(self, tensor: Any) -> Any:
         """Returns the leader's values, so that all nodes decide alike even if they round otherwise.
 
@@ -160,6 +166,7 @@ class Accelerator(SingleWriter):
     def load_state(self, *arguments: Any, **options: Any) -> None:
         if not self._training:
             raise Error(_OWN_RESUME)
+        refuse_loading(self.run.model, "load_state()")
         super().load_state(*arguments, **options)
 
     def skip_first_batches(self, *arguments: Any, **options: Any) -> NoReturn:
@@ -171,7 +178,6 @@ class Accelerator(SingleWriter):
                         "accelerator.epochs()")
         models = [getattr(model, "_orig_mod", model) for model in self._models]
         model = models[0] if len(models) == 1 else torch.nn.ModuleList(models)
-        check_no_embeddings(model)
         state = [*(prepared.scheduler for prepared in self._schedulers), self.scaler,
                  *self._custom_objects]
         warn_of_missing_schedulers(self._optimizers, state,

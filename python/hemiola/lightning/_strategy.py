@@ -21,9 +21,11 @@ from .. import torch as hemiola_torch
 from .._base.publish import follow, withdraw
 from .._core import Error
 from .._frameworks.collectives import Collectives
+from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
+from .._frameworks.step_loop import StepLoop, check_train_loader
+from ..torch._embeddings.modules import embeddings_in
 from ..torch._refusals import state_objects
 from . import _loggers, _state
 from ._logged_values import capture, log_sum, sum_and_weight
@@ -160,9 +162,15 @@ class Strategy(SingleDeviceStrategy):
             raise Error("fit() can be called only once in a process; start a new job for each "
                         "training run")
         check_trainer(trainer, devices=len(self.parallel_devices) * self.num_nodes)
+        if embeddings_in(self.lightning_module):  # they have no rows before the job is joined
+            trainer.num_sanity_val_steps = 0
         trainer.fit_loop.__class__ = _JoiningFitLoop
         trainer.callbacks.insert(0, _BeforeCallbacks())
         _loggers.set_writer(trainer, False)
+
+    def load_model_state_dict(self, *arguments: Any, **options: Any) -> None:
+        refuse_loading(self.lightning_module, "ckpt_path")
+        super().load_model_state_dict(*arguments, **options)
 
     def process_dataloader(self, dataloader: object) -> object:
         if not self.lightning_module.trainer.training:
@@ -172,7 +180,8 @@ class Strategy(SingleDeviceStrategy):
 
     def _join(self, trainer: pl.Trainer) -> None:
         check_loops(trainer)
-        check_no_embeddings(self.lightning_module)
+        if trainer.gradient_clip_val:
+            warn_of_clipping(self.lightning_module, "gradient_clip_val")
         state = [config.scheduler for config in self.lr_scheduler_configs]
         state.append(StateWithModel(lambda: _state.other_callback_states(trainer),
                                     lambda saved: _state.restore_other_callbacks(trainer, saved)))

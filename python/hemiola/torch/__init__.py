@@ -9,8 +9,8 @@
             optimizer.step(); scheduler.step(); optimizer.zero_grad()
     run.save("model.safetensors")
 
-docs/python/pytorch.md is the tutorial. A model with an Embedding or an EmbeddingBag has the same
-loop and other guarantees (docs/python/embeddings.md).
+docs/python/pytorch.md is the tutorial. An Embedding or an EmbeddingBag spreads its rows over the
+nodes (docs/python/embeddings.md).
 """
 
 from .._base.optional import import_optional
@@ -19,9 +19,9 @@ import_optional("torch", "hemiola.torch")
 
 from ._devices.choice import device  # noqa: E402
 from ._embeddings.modules import Embedding, EmbeddingBag  # noqa: E402
+from ._embeddings.saved import load_model, write_model  # noqa: E402
 from ._join import join  # noqa: E402
 from ._loader import Loader, Step  # noqa: E402
-from ._table_steps.saved import load_model, write_model  # noqa: E402
 from ._run import Run  # noqa: E402
 
 __all__ = ["Embedding", "EmbeddingBag", "Loader", "Run", "Step", "device", "join", "load_model",

@@ -1,6 +1,5 @@
-"""The Run of a model without embeddings, which is trained in exact or local steps."""
+"""The Run of a model that is trained in exact or local steps."""
 
-import os
 from collections.abc import Sequence
 from typing import Any
 
@@ -10,6 +9,8 @@ from .._core import Error
 from ._data.stream import is_stream
 from ._devices.choice import device_of
 from ._devices.rounding import describe_rounding
+from ._embeddings.exact_rows import ExactRows
+from ._embeddings.modules import embeddings_in
 from ._exact_loader import CursorLoader, ExactLoader
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
@@ -25,7 +26,7 @@ def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimiz
                 objects: Sequence[Any]) -> Replica:
     if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
         raise Error(NO_SCALER_IN_LOCAL_STEPS)
-    replica = Replica(model, any_type=True)
+    replica = Replica(model, any_buffers=True)
     replica.check_optimizers(optimizers)
     replica.move_tensors_in()
     return replica
@@ -50,6 +51,7 @@ class ExactRun(Run):
                             "replaced it) is for a model with a hemiola.torch.Embedding; choose "
                             "'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
             replica = _replica_of(model, optimizers, objects) if self.averages else None
+            rows = ExactRows(self, model) if embeddings_in(model) else None
             tensors = self._gradients.declarations + training_state.buffers.declarations
             precision = precision or ("float32" if replica else "fixed64")
             engine = self._exact_steps(
@@ -57,7 +59,8 @@ class ExactRun(Run):
                 save=training_state.save, load=training_state.load, hash=training_state.hash,
                 check_every=check_every, state_file="state.safetensors",
                 identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
-                averaged=replica.averaged_values() if replica else None,
+                averaged=(replica.averaged_values() if replica
+                          else rows.dense.saved_values() if rows else None),
                 find_non_finite=training_state.find_non_finite, weights=training_state.weights,
                 rounding=self._describe_rounding,
                 expects_overflow=training_state.expects_overflow)
@@ -67,16 +70,9 @@ class ExactRun(Run):
         except BaseException as error:
             self._engine.close(error)
             raise
-        self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica)
+        self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica, rows)
         for number, thing in enumerate(objects):
             self.state(f"torch_state_{number}", SmallState(thing))
-
-    def save(self, path: str | os.PathLike) -> None:  # type: ignore[override]
-        """Writes the model's state_dict() to a file or an fsspec URL, atomically and only once.
-
-        safetensors.torch.load_model() loads it. Tied weights are stored under their first name.
-        """
-        super().save(path)
 
     @property
     def steps_done(self) -> int:
@@ -95,6 +91,9 @@ class ExactRun(Run):
         self._cursor_loaders += 1
         return CursorLoader(self, self._stepper, dataset, options,
                             f"torch_loader_{self._cursor_loaders}")
+
+    def _seed_of_draw(self) -> int:
+        return int(torch.randint(2**62, ()))
 
     def _describe_rounding(self) -> str:
         return f"{describe_rounding(device_of(self.model))} {self._stepper.audited_input}"

@@ -1,13 +1,16 @@
 """Checks a model, and chooses the way in which it is trained."""
 
+import os
 from collections.abc import Iterable, Sequence
 from typing import Any
 
 import torch
 
-from .._core import Error
+from .._core import Error, launcher_setting_keys
+from .._runtime.run import setting_texts
 from ._devices.choice import device_of, make_current
 from ._embeddings.modules import embeddings_in
+from ._embeddings.saved import check_embeddings
 from ._exact_run import ExactRun
 from ._refusals import (check_model, check_objects, check_optimizers, state_objects,
                         warn_of_missing_schedulers)
@@ -15,6 +18,11 @@ from ._run import Run
 from ._table_steps.run import TableRun
 
 _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every", "sum_on_device")
+
+
+def _settings_name_a_scheme(settings: Any) -> bool:
+    texts = setting_texts(settings) + os.environ.get("HEMIOLA_SETTINGS", "").split()
+    return "sync.scheme" in [text.partition("=")[0] for text in texts] + launcher_setting_keys()
 
 
 def join(model: torch.nn.Module,
@@ -25,7 +33,7 @@ def join(model: torch.nn.Module,
 
     A process that was started without a launcher forms a job of one node.
 
-    An ordinary model is trained in exact steps, whose result does not depend on the number of
+    By default the model is trained in exact steps, whose result does not depend on the number of
     nodes. Nothing is wrapped or patched. Before the first step, all nodes get the leader's weights.
     Frozen parameters must be equal at the start, because they are sent and saved only once the
     program has changed them.
@@ -34,19 +42,18 @@ def join(model: torch.nn.Module,
     (docs/python/local-steps.md). The nodes then take local steps, and the parameters move into one
     block of memory.
 
-    A model that contains an Embedding or an EmbeddingBag of this package is trained with a
-    parameter server (docs/python/embeddings.md). Its other parameters move into one block of
-    memory, and must be equal on all nodes, so call torch.manual_seed() before you make the model.
+    An Embedding or an EmbeddingBag of this package takes exact steps too. Under any other scheme
+    it is trained with a parameter server (docs/python/embeddings.md). The other parameters must
+    then be equal on all nodes, so call torch.manual_seed() before you make the model.
 
     Args:
         model: a module on the CPU or on one accelerator, such as device().
         optimizer: an optimizer, or a list of them. A model that has only embeddings needs none.
         state: the other objects that training changes, such as a scheduler, a GradScaler or a
             moving average. They need state_dict() and load_state_dict().
-        scheme: "exact", which is the default for an ordinary model, or an averaging scheme:
-            "diloco", "gossip", "groups" or "backup_workers". A model with embeddings takes these
-            four for its other parameters, or a scheme for tables such as "bsp" or "async". Its
-            default on several nodes is "ssp(3)".
+        scheme: "exact", which is the default, or an averaging scheme: "diloco", "gossip",
+            "groups" or "backup_workers". A model with embeddings takes these four for its other
+            parameters, or a scheme for tables such as "ssp(3)" or "async".
         compress: the setting sync.compress. In exact steps, "quantise(8)" or "quantise(4)" rounds
             the gradients to about that many bits. The result depends on this, also in a lone
             process, but still not on the nodes.
@@ -70,15 +77,14 @@ def join(model: torch.nn.Module,
         warn_of_missing_schedulers(optimizers, [], "join(state=[...])", stacklevel=3)
     make_current(device_of(model))
 
-    embeddings = embeddings_in(model)
-    if not embeddings:
-        return ExactRun(model, optimizers, objects, seed, None if scheme == "exact" else scheme,
-                        compress=compress, **options)
-    if scheme == "exact":
-        raise Error(f"the model has the embedding `{embeddings[0].name}`, which exact steps "
-                    "cannot train; leave `scheme` out")
+    scheme = None if scheme == "exact" else scheme
+    has_embeddings = bool(embeddings_in(model))
+    if has_embeddings:
+        check_embeddings(model, objects, resumes=bool(options.get("resume")))
+    if not has_embeddings or not (scheme or _settings_name_a_scheme(options.get("settings"))):
+        return ExactRun(model, optimizers, objects, seed, scheme, compress=compress, **options)
     for name in _OPTIONS_OF_EXACT_STEPS:
         if name in options:
-            raise Error(f"`{name}` is an option of exact steps, which a model with embeddings "
-                        "does not take; leave it out")
+            raise Error(f"`{name}` is an option of exact steps, which embeddings do not take under "
+                        "a scheme; leave one of the two out")
     return TableRun(model, optimizers, objects, seed, scheme=scheme, compress=compress, **options)

@@ -205,8 +205,8 @@ class Step(abc.ABC):
     this node's micro-batches. A slow node has none in some steps. Every `.grad` is then None, so
     that the optimizer does nothing, and `means` stay as they were in its last step.
 
-    In a model with embeddings each node takes steps of its own. The "whole batch" is then, here and
-    below, this node's share of a batch, and `index` and `number` estimate how far the job is.
+    With embeddings under a scheme, each node takes steps of its own. The "whole batch" is then,
+    here and below, this node's share of a batch, and `index` and `number` estimate the job's.
 
     Attributes:
         index: The number of the step in this loop over the loader, from 0.

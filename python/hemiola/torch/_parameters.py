@@ -10,6 +10,7 @@ import torch
 
 from .._core import Error
 from ._devices.hashes import combine_hashes, hash_each
+from ._embeddings.modules import embeddings_in
 
 
 class FrozenParameters:
@@ -37,7 +38,9 @@ class Parameters:
         optimized = dict.fromkeys(parameter for optimizer in optimizers
                                   for group in optimizer.param_groups
                                   for parameter in group["params"])
-        if not any(parameter in names for parameter in optimized):
+        trains_only_rows = (embeddings_in(model) and not optimized
+                            and not any(parameter.requires_grad for parameter in names))
+        if not trains_only_rows and not any(parameter in names for parameter in optimized):
             raise Error("the optimizer has none of the model's parameters; make it from "
                         "model.parameters()")
         for number, parameter in enumerate(optimized):

@@ -1,6 +1,6 @@
 """Keeps the trained parameters of a model in one array, on which the engine can average them.
 
-Float32 tensors on the CPU become views of it. Those on a device, and with `any_type` those of
+Float32 tensors on the CPU become views of it. Those on a device, and those of
 other types, have a *mirror* there: a copy that is synchronised before and after the engine uses it.
 Persistent buffers follow the parameters, except non-finite ones such as attention masks.
 """
@@ -34,8 +34,8 @@ def _padded_size(tensor: torch.Tensor) -> int:
 
 
 def _not_averaged(name: str) -> Error:
-    return Error(f"the parameter '{name}' was frozen or missing at join(), so the nodes do not "
-                 "average it; set requires_grad before join(), and freeze it after join()")
+    return Error(f"the parameter '{name}' was frozen or missing at join(), so it does not count as "
+                 "trained; set requires_grad before join(), and freeze it after join()")
 
 
 class Replica:
@@ -46,19 +46,16 @@ class Replica:
         statistics: The number of values at its end that belong to buffers.
     """
 
-    def __init__(self, model: torch.nn.Module, any_type: bool = False) -> None:
+    def __init__(self, model: torch.nn.Module, any_buffers: bool = False) -> None:
         self._model = model
         self.parameters = {name: parameter for name, parameter in model.named_parameters()
                            if parameter.requires_grad and parameter.numel()}
         self._frozen = {name: parameter for name, parameter in model.named_parameters()
                         if not parameter.requires_grad and parameter.numel()}
         self._buffers_at_join = BuffersAtJoin(model)
-        for name, parameter in self.parameters.items():
-            if not (any_type or parameter.dtype == torch.float32):
-                raise Error(f"the parameter '{name}' is {parameter.dtype}, but a model with "
-                            "embeddings needs float32")
         buffers = {name: buffer for name, buffer in persistent_buffers(model).items()
-                   if (_is_statistic(name, buffer) if any_type else buffer.dtype == torch.float32)
+                   if (_is_statistic(name, buffer) if any_buffers
+                       else buffer.dtype == torch.float32)
                    and not buffer.is_sparse and buffer.numel() and buffer.isfinite().all()}
         self.tensors: dict[str, torch.Tensor] = self.parameters | buffers
         self.statistics = sum(map(_padded_size, buffers.values()))
@@ -113,6 +110,17 @@ class Replica:
         if not self._mirrored:
             return AveragedValues(self.values, self.statistics)
         return AveragedValues(self.values, self.statistics, self.write_mirrors, self.read_mirrors)
+
+    def saved_values(self) -> AveragedValues | None:
+        """For a model that keeps its tensors, and uses the array only for its saved model."""
+        def copy_current_tensors() -> None:
+            current = dict(self._model.named_parameters()) | dict(self._model.named_buffers())
+            for name, view in self._views.items():
+                view.copy_(current[name].detach())
+
+        return AveragedValues(
+            self.values, self.statistics, copy_current_tensors,
+            lambda: load_tensors(self._model, self.values, self.facts())) if self.tensors else None
 
     def check_tensors(self) -> None:
         """Raises Error if the program has changed the model so that a part is not averaged."""

@@ -1,6 +1,7 @@
 """The base class of a PyTorch program's Run, with a model, a loader and seeded randomness."""
 
 import abc
+import os
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 import numpy as np
 import torch
 
+from .._base.publish import save_model_file
 from .._core import Error
 from .._runtime import run as _run
 from .._runtime.fingerprints import Fingerprint
@@ -43,8 +45,8 @@ class Run(_run.Run, abc.ABC):
                num_workers: int = 0, prefetch_steps: int = 1) -> Loader:
         """Returns the steps of a pass over the data. Each loop over it is another pass.
 
-        A loader of a stream, or with `steps`, must be made before the training loop. A model with
-        embeddings takes neither, and no `batch_sampler`.
+        A loader of a stream, or with `steps`, must be made before the training loop. Under a
+        scheme, a model with embeddings takes neither, and no `batch_sampler`.
 
         Args:
             dataset: anything with __len__ and __getitem__, or a stream such as an IterableDataset.
@@ -53,8 +55,8 @@ class Run(_run.Run, abc.ABC):
             micro_batch_size: the examples that a node computes at once. The scheme "exact" needs
                 it. Under the others the default is a node's whole share of a batch.
             shuffle: whether each pass has a new random order. It has by default, unless a sampler
-                or a stream decides the order. With embeddings, the nodes train neighbouring
-                blocks of up to eight batches at the same time.
+                or a stream decides the order. With embeddings under a scheme, the nodes train
+                neighbouring blocks of up to eight batches at the same time.
             sampler: yields the indices of a pass, for the whole job.
             batch_sampler: yields the indices of each step, in place of `batch_size`.
             steps: makes each loop this many steps long. It continues in the data where the last
@@ -62,7 +64,7 @@ class Run(_run.Run, abc.ABC):
             drop_last: whether to leave out a last batch that is smaller than the others.
             collate_fn: makes a micro-batch of a list of examples, as in PyTorch's DataLoader.
             num_workers: the processes that load micro-batches ahead; 0 loads them in this one.
-            prefetch_steps: how many steps ahead the rows of embeddings are requested.
+            prefetch_steps: under a scheme, how many steps ahead embeddings request their rows.
         """
         loader = self._make_loader(dataset, LoaderOptions(
             batch_size, micro_batch_size, shuffle, sampler, batch_sampler, steps, drop_last,
@@ -91,6 +93,21 @@ class Run(_run.Run, abc.ABC):
         with closing(self.blocks(len(data), batch_size, evaluates=True)) as blocks:
             for block in blocks:
                 yield load_examples(data, range(block.start, block.stop), collate_fn)
+
+    def save(self, path: str | os.PathLike | None = None) -> None:
+        """Writes the model's state_dict() to a file or an fsspec URL, atomically and only once.
+
+        safetensors.torch.load_model() loads it. Tied weights are stored under their first name.
+
+        The rows of embeddings are not in it. A model that has any needs no `path`: its rows and its
+        trained parameters are saved in the run's folder, for load_model(). finish() keeps the model
+        that was saved there, and saves the final one only if save() was never called.
+        """
+        if self._has_tables or path is None:
+            super().save()
+        if path is not None:
+            self.once(lambda: save_model_file(path, self._model_file))
+            self._engine.flush_events()
 
     def _epochs(self, count: int | None) -> Generator[int, None, None]:
         return self._random_state.seed_iterations(super()._epochs(count), int)

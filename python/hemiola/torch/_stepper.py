@@ -16,6 +16,7 @@ from .._core import Error
 from .._runtime.exact_steps import ExactSteps
 from ._data.sample import hash_of_batch
 from ._devices.transfers import numbers
+from ._embeddings.exact_rows import ExactRows
 from ._gradients import Gradients, MeanGradients
 from ._leaks import LeakDetector
 from ._replica import Replica
@@ -38,10 +39,11 @@ def _refuse_update_in_micro_batch(*_: object) -> None:
 
 class Stepper:
     def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps,
-                 sums: StepSums, replica: Replica | None) -> None:
+                 sums: StepSums, replica: Replica | None, rows: ExactRows | None) -> None:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
         # Nodes that have augmented a micro-batch differently need not get the same gradient.
         self.audited_input: int | None = None
+        self.rows = rows  # if the model has embeddings
         self._state = state
         self._gradients = gradients
         self._sums = sums
@@ -63,6 +65,8 @@ class Stepper:
         self._before_updates(_refuse_update_in_micro_batch)
         self._hooks += self._leaks.add_hooks()
         self._gradients.clear()
+        if self.rows:
+            self.rows.begin_step(self.engine.loop_number)
         if self._replica and self.engine.is_local:
             self._sums.release_device()
             if self._local_steps % _CHECK_REPLICA_EVERY == 0:
@@ -80,6 +84,8 @@ class Stepper:
         """Must be called right before the program computes a micro-batch."""
         self.audited_input = hash_of_batch(batch) if self.engine.is_audit else None
         self._state.outside_buffers.remember()
+        if self.rows:
+            self.rows.begin_micro_batch(batch)
         if self._watched is not None:
             self._watched_version = self._watched._version
 
@@ -90,6 +96,8 @@ class Stepper:
         self._leaks.end_micro_batch()
         if self._replica:
             self._replica.require_still_frozen()
+        if self.rows:
+            self.rows.end_micro_batch(counts=weight != 0)
         if weight == 0:  # a mean over no tokens is NaN, and so is its gradient
             self._gradients.clear()
             values = [0.0] * len(values)
@@ -109,6 +117,9 @@ class Stepper:
         self._remove_hooks()
         if not self._has_checked_scaler:
             self._before_updates(self._refuse_unregistered_scaler)
+        if self.rows:
+            self.rows.commit()
+            self._before_updates(self.rows.note_update)
         if self._local_gradients:
             self._local_gradients.assign()
             self._local_gradients = None

@@ -30,9 +30,10 @@ from .._frameworks import (
     save_each,
 )
 from .._frameworks.collectives import Collectives
+from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
+from .._frameworks.step_loop import StepLoop, check_train_loader
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
 from ._refusals import check_arguments, check_class, check_no_carried_state
@@ -125,7 +126,11 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _prepare_for_training(self, max_steps: int, loader: Any, checkpoint: str | None) -> Any:
         check_train_loader(loader)
-        check_no_embeddings(self.model)
+        if checkpoint or self.args.load_best_model_at_end:
+            refuse_loading(self.model,
+                           "resume_from_checkpoint" if checkpoint else "load_best_model_at_end")
+        if self.args.max_grad_norm:
+            warn_of_clipping(self.model, "max_grad_norm")
         prepared = super()._prepare_for_training(max_steps, loader, checkpoint)
         self._start_time, self._planned_steps = time.time(), max_steps
         batches = len(loader) if has_length(loader) else math.inf
@@ -204,6 +209,9 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             self.control.should_epoch_stop = True  # Trainer does not know a stream's length
         model.train()
         self.optimizer.train()  # a schedule-free optimizer changes the parameters in this call
+        group = self.optimizer.param_groups[0]
+        if full_rate := group.get("initial_lr", self.args.learning_rate):
+            self._loop.scale_rates_of_rows(float(group["lr"]) / float(full_rate))
         with patch_attributes(self, current_gradient_accumulation_steps=1):
             for inputs in step:
                 self._compute_micro_batch(model, step, inputs)

@@ -117,7 +117,7 @@ def test_local_steps_end_as_on_the_cpu():
     assert_same(*(train(model, device, scheme="diloco(2)")[0] for device in (DEVICE, "cpu")))
 
 
-@pytest.mark.parametrize("scheme", [None, "diloco(2)"])
+@pytest.mark.parametrize("scheme", [None, "shared", "diloco(2)"])
 def test_the_dense_part_of_a_model_with_embeddings_trains_and_resumes_as_on_the_cpu(scheme):
     model = nn.Sequential(hemiola.torch.EmbeddingBag("bags", 4), nn.Linear(4, 1))
     ids = torch.arange(96).view(32, 3) % 17

@@ -3,7 +3,9 @@
 A module holds only its table's declaration, until join() or load_model() gives it a RowSource.
 """
 
+import enum
 import inspect
+import warnings
 from typing import Any, Protocol
 
 import torch
@@ -18,12 +20,17 @@ from .bags import SumOfBags
 _ID_TYPES = (torch.int64, torch.uint64, torch.int32)
 
 
-class RowSource(Protocol):
-    def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
-        """A matrix with a row for each id. If it `trains`, its gradient will update the table."""
+class Use(enum.Enum):
+    READ = enum.auto()
+    EVALUATE = enum.auto()  # eval() mode: it creates no rows, but a gradient would still count
+    TRAIN = enum.auto()
 
-    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
-             trains: bool) -> torch.Tensor:
+
+class RowSource(Protocol):
+    def rows(self, name: str, ids: torch.Tensor, use: Use) -> torch.Tensor:
+        """A matrix with a row for each id."""
+
+    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor, use: Use) -> torch.Tensor:
         """Like rows(), but returns each bag's sum. Bag i has the next lengths[i] of the ids."""
 
     def table(self, name: str) -> Table:
@@ -85,6 +92,12 @@ class TableModule(torch.nn.Module):
         self._device = fn(torch.empty(0, device=self._device)).device
         return super()._apply(fn, recurse)
 
+    def _load_from_state_dict(self, *arguments: Any, **options: Any) -> None:
+        if self.source is not None:
+            warnings.warn(f"load_state_dict() leaves the rows of `{self.name}` as they are; to "
+                          "keep the best model, call run.save() when it improves", stacklevel=1)
+        super()._load_from_state_dict(*arguments, **options)
+
     def _connected_source(self) -> RowSource:
         if self.source is None:
             raise Error(f"the embedding `{self.name}` has no rows yet, or is a copy; first pass "
@@ -97,11 +110,13 @@ class TableModule(torch.nn.Module):
                         "int64, uint64 or int32; hemiola.hash_ids() converts strings")
         return ids.cpu()
 
-    def _trains(self) -> bool:
-        return self.training and not self._is_frozen and torch.is_grad_enabled()
+    def _use(self) -> Use:
+        if self._is_frozen or not torch.is_grad_enabled():
+            return Use.READ
+        return Use.TRAIN if self.training else Use.EVALUATE
 
     def _rows(self, ids: torch.Tensor) -> torch.Tensor:
-        return self._connected_source().rows(self.name, ids, self._trains())
+        return self._connected_source().rows(self.name, ids, self._use())
 
 
 class Embedding(TableModule):
@@ -159,7 +174,7 @@ class EmbeddingBag(TableModule):
         if per_sample_weights is not None:
             weighted = self._rows(input) * per_sample_weights.cpu().reshape(-1, 1)
             return SumOfBags.apply(weighted, lengths).to(self._device)
-        sums = self._connected_source().sums(self.name, input, lengths, self._trains())
+        sums = self._connected_source().sums(self.name, input, lengths, self._use())
         if self.mode == "sum":
             return sums.to(self._device, copy=True)
         return (sums / lengths.clamp(min=1).unsqueeze(1)).to(self._device)

@@ -11,6 +11,7 @@ from ..._core import Error
 from ..._runtime.table import Table, init_fields
 from ..._saved.run_folder import RunFolder
 from .bags import SumOfBags
+from .modules import Use
 from .tables import flat_ids
 
 
@@ -36,7 +37,7 @@ class SavedRows:
         raise Error(f"`{name}` belongs to a saved model and not to a job; open it with "
                     "hemiola.load(...).table()")
 
-    def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
+    def rows(self, name: str, ids: torch.Tensor, use: Use) -> torch.Tensor:
         table, flat = self._tables[name], flat_ids(ids)
         if table.rows:
             return torch.from_numpy(table.pull(flat))
@@ -49,5 +50,5 @@ class SavedRows:
         return torch.from_numpy(rows)
 
     def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
-             trains: bool) -> torch.Tensor:
-        return SumOfBags.apply(self.rows(name, ids, trains), lengths)
+             use: Use) -> torch.Tensor:
+        return SumOfBags.apply(self.rows(name, ids, use), lengths)

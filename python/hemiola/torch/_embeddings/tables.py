@@ -18,6 +18,7 @@ from ..._runtime.run import Run
 from ..._runtime.table import Table, pull_buffers
 from .bags import SumOfBags
 from .batch_ids import BatchIds, IdPlace
+from .modules import Use
 
 
 def flat_ids(ids: torch.Tensor) -> np.ndarray:
@@ -87,12 +88,15 @@ class JobTables:
     def table(self, name: str) -> Table:
         return self._calls.tables[name]
 
-    def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
-        if not trains or self._batch is None:
-            rows = torch.from_numpy(self._calls.look_up(name, flat_ids(ids)))
+    def rows(self, name: str, ids: torch.Tensor, use: Use) -> torch.Tensor:
+        if use is not Use.TRAIN or self._batch is None:
+            flat = flat_ids(ids)
+            rows = torch.from_numpy(self._calls.look_up(name, flat))
+            if use is Use.EVALUATE and self._batch is not None:
+                self._look_ups.append(_LookUp(name, flat, rows.requires_grad_()))
             # An evaluation without eval() is harmless, but the gradient of a backward() outside a
             # micro-batch would be lost.
-            if trains:
+            if use is Use.TRAIN:
                 rows.requires_grad_().register_hook(lambda _: _refuse_backward(name))
             return rows
         flat, buffer, first = self._pulled_rows(name, ids)
@@ -101,10 +105,9 @@ class JobTables:
         self._look_ups.append(_LookUp(name, flat, torch.from_numpy(rows).requires_grad_()))
         return self._look_ups[-1].leaf
 
-    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
-             trains: bool) -> torch.Tensor:
-        if not trains or self._batch is None:
-            return SumOfBags.apply(self.rows(name, ids, trains), lengths)
+    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor, use: Use) -> torch.Tensor:
+        if use is not Use.TRAIN or self._batch is None:
+            return SumOfBags.apply(self.rows(name, ids, use), lengths)
         flat, buffer, first = self._pulled_rows(name, ids)
         sums = np.zeros((len(lengths), self.table(name).dim), np.float32)
         buffer.sum_bags(first, lengths.numpy(), sums)
@@ -196,5 +199,5 @@ class JobTables:
 
 def _refuse_backward(name: str) -> None:
     raise Error(f"backward() has reached rows of `{name}` that cannot be trained; look them up and "
-                "call backward() in the same iteration of `for ... in step`, or call eval() on the "
-                "embedding")
+                "call backward() in the same iteration of `for ... in step`, or freeze the "
+                "embedding with requires_grad_(False)")

@@ -94,10 +94,10 @@ class TableLoader(Loader):
     """Yields this node's steps. On equally fast nodes, each takes about len(self) of them."""
 
     def __init__(self, training: Training, dataset: Any, options: LoaderOptions) -> None:
-        check_indexed_dataset(dataset, "a model with embeddings")
+        check_indexed_dataset(dataset, "a model with embeddings under a scheme")
         if options.batch_sampler is not None or options.steps is not None:
-            raise Error("a model with embeddings is trained in whole passes of equal batches; pass "
-                        "a sampler instead of batch_sampler or steps")
+            raise Error("under a scheme, embeddings are trained in whole passes of equal batches; "
+                        "pass a sampler instead of batch_sampler or steps, or leave the scheme out")
         super().__init__(dataset, options)
         self._training = training
 

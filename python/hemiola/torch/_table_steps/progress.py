@@ -13,8 +13,7 @@ import numpy as np
 import torch
 
 from ..._runtime.run import Run
-
-NAME = "progress"  # of the table, which has a row for each pass
+from .._embeddings.saved import PROGRESS
 
 
 class Progress:
@@ -26,7 +25,7 @@ class Progress:
 
     def __init__(self, run: Run) -> None:
         self._run = run
-        self._table = run.table(NAME)
+        self._table = run.table(PROGRESS)  # a row for each pass
         self._earlier_passes = run.state("torch_progress", {"passes": 0, "steps": 0})
         self._length = self._initial_count = self._min_index = self._slack = 0
         self.index = -1

@@ -1,11 +1,11 @@
-"""Reads and writes the saved model of a job with embeddings, without a job.
+"""The saved model of a job with embeddings, which is the same under every scheme.
 
 It has a table for each embedding, the table of the job's progress, and the replica with the dense
 parameters. The entry "facts" of its manifest says where each tensor is in the replica.
 """
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import numpy as np
@@ -15,12 +15,26 @@ from ..._core import Error
 from ..._saved import model_writer
 from ..._saved.run_folder import find_run
 from .. import _replica as replica
-from .._embeddings.modules import connect, declarations_in, embeddings_in
-from .._embeddings.saved_rows import SavedRows
-from .._embeddings.tables import JobTables
-from . import progress
+from .modules import connect, declarations_in, embeddings_in
+from .saved_rows import SavedRows
+from .tables import JobTables
 
+PROGRESS = "progress"  # the table of _table_steps/progress.py, which exact steps leave as it is
 _REPLICA_ROW = 256  # floats, as in Run.replica()
+
+
+def check_embeddings(model: torch.nn.Module, objects: Iterable[Any], resumes: bool) -> None:
+    """Raises Error if join() could not train and save the model's embeddings."""
+    for name in declarations_in(model).keys() & {PROGRESS, replica.NAME}:
+        raise Error(f"an embedding cannot have the name `{name}`, which Hemiola uses itself")
+    if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
+        raise Error("mixed precision with float16 (a GradScaler) cannot be used with embeddings, "
+                    "because their gradients would stay scaled; use bfloat16, which needs none")
+    for module in embeddings_in(model):
+        if isinstance(module.source, SavedRows) and not resumes:
+            raise Error(f"the embedding `{module.name}` has its rows from load_model(), but "
+                        "training would begin with new ones; to start from the saved model, "
+                        "pass its folder as join(resume=...)")
 
 
 def load_model(model: torch.nn.Module, run: str | os.PathLike) -> None:
@@ -67,7 +81,7 @@ def write_model(folder: str | os.PathLike, model: torch.nn.Module,
     for name in declarations.keys() - tables.keys():
         if declarations[name].get("rows"):
             raise Error(f"the embedding `{name}` has `rows`, so write_model() needs its vectors")
-    dims = {name: declared["dim"] for name, declared in declarations.items()} | {progress.NAME: 1}
+    dims = {name: declared["dim"] for name, declared in declarations.items()} | {PROGRESS: 1}
     all_tables = {name: tables.get(name, ([], np.empty((0, dim)))) for name, dim in dims.items()}
     dense = replica.Replica(model)
     dense.copy_tensors_in()

@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""Do embeddings in exact steps use unequal machines, and keep their bits when they outgrow one?
+
+usage: bench/embeddings/exact.py [CASE ...]    as root, on an idle machine with two cores
+
+It trains the model of examples/pytorch/clicks.py. The cases are:
+
+  speeds  Three nodes with CPU quotas of 1 : 2 : 4 take steps of 14 micro-batches. The reference is
+          the sum of their speeds, from a lone node under the largest quota, before and after.
+  dlrm    The same with the dense layers of MLPerf's DLRM, beside which the rows cost little.
+  large   A table of 2 GB trains alone, while its checkpoints are timed. It then trains on five
+          machines that may use less than that, of which one is lost and replaced, and is resumed
+          on three nodes. This takes 9 GB of memory and 15 GB of disk space.
+"""
+
+import argparse
+import hashlib
+import json
+import os
+import secrets
+import signal
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+import hemiola.torch
+import numpy as np
+import torch
+from click_job import ClickModel, GeneratedClicks, already_a_batch, log_loss
+from throughput import dlrm
+
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("", "pytorch")]
+from compare import result  # noqa: E402
+from quotas import Quotas  # noqa: E402
+
+SHARES = (0.8, 0.4, 0.2)  # of a core
+MEMORY_MB = 1900
+# The dimension, the examples of an epoch, of a batch and of a micro-batch, and the epochs.
+JOBS = {"speeds": (16, 14 * 2048 * 40, 14 * 2048, 2048, 1), "large": (512, 86_000, 512, 64, 2),
+        "dlrm": (128, 14 * 512 * 25, 14 * 512, 512, 1)}
+ENVIRONMENT = os.environ | {"OMP_NUM_THREADS": "1", "HEMIOLA_TOKEN": secrets.token_hex()}
+
+
+def train(job: str, notes: Path) -> None:
+    """The leader notes the time of each step, and how many checkpoints are begun and complete."""
+    dim, examples, batch_size, micro_batch_size, epochs = JOBS[job]
+    torch.manual_seed(0)
+    model = dlrm() if job == "dlrm" else ClickModel(dim)
+    optimizer = torch.optim.Adam(model.parameters(), lr=0.0003)
+    run = hemiola.torch.join(model, optimizer, name="clicks")
+    (notes / f"pid-{run.id}").write_text(str(os.getpid()))
+    loader = run.loader(GeneratedClicks(examples), batch_size, micro_batch_size,
+                        collate_fn=already_a_batch)
+    for _ in run.epochs(epochs):
+        for step in loader:
+            for counts, ids, labels in step:
+                log_loss(model(counts, ids), labels).backward()
+            optimizer.step()
+            if run.is_leader:
+                newest = max(notes.glob("run/checkpoints/ckpt-*"), default=notes)
+                with open(notes / "steps", "a") as file:
+                    print(json.dumps({"number": step.number, "time": time.monotonic(),
+                                      "checkpoint": newest.name,
+                                      "is_complete": (newest / "manifest.json").exists()}),
+                          file=file)
+
+
+def start(job: str, notes: Path, *words: object, machine: str = "") -> subprocess.Popen:
+    (notes / machine).mkdir(parents=True, exist_ok=True)
+    command = [sys.executable, "-m", "hemiola", *words, sys.executable, Path(__file__).resolve(),
+               "--job", job, notes]
+    return subprocess.Popen(list(map(str, command)), cwd=notes / machine, env=ENVIRONMENT,
+                            start_new_session=True)
+
+
+def steps_in(notes: Path) -> list[dict]:
+    lines = (notes / "steps").read_text().split("\n")[:-1] if (notes / "steps").exists() else []
+    return list(map(json.loads, lines))
+
+
+def wait_until(launcher: subprocess.Popen, condition: Callable[[], object]) -> None:
+    while not condition():
+        if launcher.poll() is not None:
+            sys.exit(f"the job has ended too early, with {launcher.returncode}")
+        time.sleep(0.1)
+
+
+def steps_per_second(job: str, notes: Path, nodes: int) -> float:
+    launcher = start(job, notes, "run", "-n", nodes, "--out=run", "checkpoint.every=none")
+    wait_until(launcher, lambda: steps_in(notes))
+    with Quotas(SHARES[:nodes]) as quotas:
+        quotas.assign([int((notes / f"pid-{node}").read_text()) for node in range(nodes)])
+        launcher.wait()
+    times = [step["time"] for step in steps_in(notes)[10:]]
+    return (len(times) - 1) / (times[-1] - times[0])
+
+
+def compare_speeds(job: str, folder: Path) -> bool:
+    before, together, after = (steps_per_second(job, folder / f"{job}-{turn}", nodes)
+                               for turn, nodes in enumerate((1, 3, 1)))
+    print(f"steps per second: {before:.3f} and {after:.3f} alone, {together:.3f} together")
+    summed = (before + after) / 2 * sum(SHARES) / SHARES[0]
+    return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", ">=0.85")
+
+
+def hash_of_model(run: Path) -> tuple[str, float]:
+    """Also returns the megabytes of the rows with AdaGrad's sums."""
+    record, digest = hemiola.load(run), hashlib.sha256()
+    for name in ("dense", "categories"):
+        table = record.table(name)
+        ids = np.sort(np.concatenate([ids for ids, _ in table.batches()]))
+        for part in np.array_split(ids, 100):
+            digest.update(table.pull(part))
+    return digest.hexdigest()[:16], len(ids) * 2 * table.dim * 4 / 1e6
+
+
+def pause_of_last_checkpoint(steps: list[dict]) -> float:
+    """Returns by how much the steps were late while it was written, relative to that time."""
+    name = [step["checkpoint"] for step in steps if step["is_complete"]][-1]
+    first = next(i for i, step in enumerate(steps) if step["checkpoint"] == name)
+    last = next(i for i in range(first, len(steps)) if steps[i]["is_complete"])
+    durations = np.diff([step["time"] for step in steps])
+    usual, during = statistics.median(durations[first - 21:first - 1]), durations[first - 1:last]
+    print(f"the checkpoint took {during.sum():.2f} s; a step took {usual:.3f} s before it, "
+          f"{during.mean():.3f} s during it, and {during.max():.3f} s at most")
+    return (during.max() - usual) / during.sum()
+
+
+def outgrow_a_machine(folder: Path) -> bool:
+    alone, fleet = folder / "alone", folder / "fleet"
+    start("large", alone, "run", "-n", 1, "--out=run", "checkpoint.every=20s").wait()
+    expected, megabytes = hash_of_model(alone / "run")
+    is_brief = result("exact_embeddings_pause_over_write",
+                      pause_of_last_checkpoint(steps_in(alone)), "ratio", "<=0.1")
+
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        address = f"127.0.0.1:{probe.getsockname()[1]}"
+    common = ("--out=run", "--verbose", f"cluster.memory_mb={MEMORY_MB}", "cluster.admit=all")
+    launcher = start("large", fleet, "run", "-n", 0, f"--listen={address}", "--min-nodes=4",
+                     "--events=events", *common)
+    agents = [start("large", fleet, "join", address, machine=name) for name in "abcde"]
+    steps = len(steps_in(alone))
+    wait_until(launcher, lambda: len(steps_in(fleet)) > steps // 3)
+    os.killpg(agents[1].pid, signal.SIGKILL)
+    agents.append(start("large", fleet, "join", address, machine="f"))
+    wait_until(launcher, lambda: len(steps_in(fleet)) > steps * 5 // 6)
+    launcher.send_signal(signal.SIGINT)
+    for process in (launcher, *agents):
+        process.wait()
+    survived = hemiola.load(fleet / "run").summary["survived"]
+    start("large", fleet, "run", "-n", 3, "--resume", *common).wait()
+    found, _ = hash_of_model(fleet / "run")
+    print(f"{megabytes:.0f} MB of rows: {expected} alone, {found} on nodes of {MEMORY_MB} MB, of "
+          f"which {survived['nodes_lost']} was lost and {survived['nodes_joined']} joined")
+    return is_brief and found == expected and megabytes > MEMORY_MB and survived["nodes_lost"] > 0
+
+
+def main() -> int:
+    cases = {job: partial(compare_speeds, job) for job in JOBS} | {"large": outgrow_a_machine}
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=" or ".join(cases))
+    parser.add_argument("--job", nargs=2, help="run as one process of a job")
+    arguments = parser.parse_args()
+    if arguments.job:
+        train(arguments.job[0], Path(arguments.job[1]))
+        return 0
+    if not set(arguments.cases) <= set(cases):
+        parser.error(f"the cases are {', '.join(cases)}")
+    with tempfile.TemporaryDirectory() as folder:
+        passed = [cases[name](Path(folder)) for name in arguments.cases or cases]
+    return 0 if all(passed) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

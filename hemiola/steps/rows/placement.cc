@@ -1,0 +1,194 @@
+#include "hemiola/steps/rows/placement.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace hemiola::steps {
+namespace {
+
+// Shares of a node's room. It takes a partition's only copy as long as that fits at all.
+constexpr double kTakesCopiesUpTo = 0.85, kDropsCopiesFrom = 0.95;
+
+bool stays(const HolderFleet& fleet, uint32_t node) {
+  return node != kNobody && !fleet.nodes[node].is_leaving;
+}
+
+class MovePlanner {
+ public:
+  MovePlanner(const HolderFleet& fleet, const std::vector<Holders>& holders, uint32_t most)
+      : fleet_(fleet), holders_(holders), most_(most), nodes_(fleet.nodes.size()) {
+    for (const Holders& pair : holders) {
+      for (const uint32_t node : pair) {
+        if (node != kNobody) ++nodes_[node].load;
+      }
+    }
+    set_quotas();
+  }
+
+  std::vector<Move> plan() && {
+    for (const auto stage : {&MovePlanner::drop_if_full, &MovePlanner::give_first_holder,
+                             &MovePlanner::give_second_holder, &MovePlanner::balance}) {
+      for (uint32_t partition = 0; partition < kPartitions; ++partition) {
+        if (!has_move_[partition]) (this->*stage)(partition, in_order(holders_[partition]));
+      }
+    }
+    return std::move(moves_);
+  }
+
+ private:
+  struct Node {
+    double load = 0, quota = 0;  // in partitions, after the moves so far
+    uint32_t sent = 0, received = 0;
+  };
+
+  uint64_t domain_of(uint32_t node) const { return fleet_.nodes[node].domain; }
+  double excess_of(uint32_t node) const { return nodes_[node].load - nodes_[node].quota; }
+  double capacity_of(uint32_t node) const {
+    return static_cast<double>(fleet_.nodes[node].memory.room) /
+           std::max(fleet_.partition_bytes, 1.0);
+  }
+
+  void set_quotas() {
+    const double wanted = fleet_.possible_copies() * kPartitions;
+    double low = 1e-20, high = 1e10;
+    while (high > low * 1.0001) {
+      const double middle = std::sqrt(low * high);
+      (set_quotas(middle) < wanted - 0.5 ? low : high) = middle;
+    }
+    set_quotas(high);
+  }
+
+  // Returns their sum. A domain holds a partition only once, however much memory it has.
+  double set_quotas(double partitions_per_byte) {
+    std::map<uint64_t, double> by_domain;
+    for (uint32_t n = 0; n < nodes_.size(); ++n) {
+      if (!stays(fleet_, n)) continue;
+      const double share = partitions_per_byte * static_cast<double>(fleet_.nodes[n].memory.limit);
+      const double for_speed = std::min(share * fleet_.nodes[n].speed, capacity_of(n) / 2);
+      nodes_[n].quota = std::min(std::max(share, for_speed), kTakesCopiesUpTo * capacity_of(n));
+      by_domain[domain_of(n)] += nodes_[n].quota;
+    }
+    double sum = 0;
+    for (uint32_t n = 0; n < nodes_.size(); ++n) {
+      nodes_[n].quota *= kPartitions / std::max<double>(by_domain[domain_of(n)], kPartitions);
+      sum += nodes_[n].quota;
+    }
+    return sum;
+  }
+
+  // The first is the holder that the partition should rather keep.
+  Holders in_order(Holders pair) const {
+    const auto reason_to_go = [&](uint32_t node) {
+      return node == kNobody ? std::pair(2, 0.0)
+                             : std::pair(+!stays(fleet_, node), excess_of(node));
+    };
+    if (reason_to_go(pair[1]) < reason_to_go(pair[0])) std::swap(pair[0], pair[1]);
+    return pair;
+  }
+
+  // The node that is furthest below its quota, outside the domain of the holder `kept`.
+  uint32_t best_receiver(uint32_t kept, double up_to) const {
+    uint32_t best = kNobody;
+    for (uint32_t n = 0; n < nodes_.size(); ++n) {
+      const bool may_receive = stays(fleet_, n) && nodes_[n].load + 1 <= up_to * capacity_of(n) &&
+                               (!stays(fleet_, kept) || domain_of(n) != domain_of(kept));
+      if (may_receive && (best == kNobody || excess_of(n) < excess_of(best))) best = n;
+    }
+    return best;
+  }
+
+  void drop_if_full(uint32_t partition, Holders pair) {
+    for (const auto& [kept, dropped] : {pair, Holders{pair[1], pair[0]}}) {
+      if (stays(fleet_, kept) && stays(fleet_, dropped) &&
+          nodes_[dropped].load > kDropsCopiesFrom * capacity_of(dropped))
+        return add({.partition = partition, .replaced = dropped});
+    }
+  }
+
+  void give_first_holder(uint32_t partition, Holders pair) {
+    if (!stays(fleet_, pair[0])) copy(partition, best_receiver(kNobody, 1), pair[1]);
+  }
+
+  void give_second_holder(uint32_t partition, Holders pair) {
+    const auto [first, second] = pair;
+    if (!stays(fleet_, first) || fleet_.copies < 2) return;
+    if (!stays(fleet_, second) || domain_of(second) == domain_of(first))
+      copy(partition, best_receiver(first, kTakesCopiesUpTo), second);
+  }
+
+  // Each such move lowers the sum of the squared excesses, so they come to an end.
+  void balance(uint32_t partition, Holders pair) {
+    for (const auto& [kept, replaced] : {pair, Holders{pair[1], pair[0]}}) {
+      if (has_move_[partition] || !stays(fleet_, replaced) || excess_of(replaced) <= 0) continue;
+      const uint32_t receiver = best_receiver(kept, kTakesCopiesUpTo);
+      if (receiver != kNobody && excess_of(replaced) - excess_of(receiver) > 2)
+        copy(partition, receiver, replaced);
+    }
+  }
+
+  void copy(uint32_t partition, uint32_t receiver, uint32_t replaced) {
+    if (receiver == kNobody || nodes_[receiver].received == most_) return;
+    const uint32_t source = std::ranges::min(holders_[partition], {}, [&](uint32_t node) {
+      return node == kNobody ? UINT32_MAX : nodes_[node].sent;
+    });
+    if (source != kNobody && nodes_[source].sent == most_) return;
+    if (source != kNobody) ++nodes_[source].sent;
+    ++nodes_[receiver].received;
+    ++nodes_[receiver].load;
+    add({partition, source, receiver, replaced});
+  }
+
+  void add(const Move& move) {
+    if (move.replaced != kNobody) --nodes_[move.replaced].load;
+    has_move_[move.partition] = true;
+    moves_.push_back(move);
+  }
+
+  const HolderFleet& fleet_;
+  const std::vector<Holders>& holders_;
+  const uint32_t most_;
+  std::vector<Node> nodes_;
+  std::vector<Move> moves_;
+  PartitionSet has_move_;
+};
+
+}  // namespace
+
+bool HolderFleet::has_full_node() const {
+  return std::ranges::any_of(nodes, [](const Node& node) {
+    return static_cast<double>(node.memory.bytes) >
+           kDropsCopiesFrom * static_cast<double>(node.memory.room);
+  });
+}
+
+uint32_t HolderFleet::possible_copies() const {
+  std::set<uint64_t> domains;
+  for (const Node& node : nodes) {
+    if (!node.is_leaving) domains.insert(node.domain);
+  }
+  return std::min(copies, static_cast<uint32_t>(domains.size()));
+}
+
+std::vector<Move> plan_moves(const HolderFleet& fleet, const std::vector<Holders>& holders,
+                             uint32_t most) {
+  return MovePlanner(fleet, holders, most).plan();
+}
+
+std::vector<Holders> settled(const HolderFleet& fleet, std::vector<Holders> holders) {
+  RowPlan plan{std::move(holders)};
+  while (!(plan.moves = plan_moves(fleet, plan.holders, kPartitions)).empty())
+    plan.carry_out_moves();
+  return std::move(plan.holders);
+}
+
+uint32_t count_lacking(const HolderFleet& fleet, const std::vector<Holders>& holders,
+                       uint32_t copies) {
+  return static_cast<uint32_t>(std::ranges::count_if(holders, [&](const Holders& pair) {
+    return uint32_t{stays(fleet, pair[0])} + stays(fleet, pair[1]) < copies;
+  }));
+}
+
+}  // namespace hemiola::steps

@@ -1,0 +1,91 @@
+#include "hemiola/steps/rows/placement.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "hemiola/core/random.h"
+
+namespace hemiola::steps {
+namespace {
+
+// Memory is counted in partitions.
+HolderFleet fleet_of(const std::vector<std::pair<uint64_t, uint64_t>>& domains_and_memory,
+                     uint32_t copies = 2) {
+  HolderFleet fleet{.copies = copies, .partition_bytes = 1};
+  for (const auto& [domain, memory] : domains_and_memory)
+    fleet.nodes.push_back({domain, {.room = memory, .limit = memory}});
+  return fleet;
+}
+
+double load_of(uint32_t node, const std::vector<Holders>& holders) {
+  return static_cast<double>(std::ranges::count_if(
+      holders, [&](const Holders& pair) { return pair[0] == node || pair[1] == node; }));
+}
+
+TEST(RowPlacement, Shares_follow_the_memory_but_no_machine_holds_a_partition_twice) {
+  const auto even =
+      settled(fleet_of({{0, 2000}, {1, 4000}, {2, 4000}, {3, 6000}}), RowPlan{}.holders);
+  EXPECT_NEAR(load_of(0, even), 256, 3);
+  EXPECT_NEAR(load_of(3, even), 768, 3);
+  const auto skewed =
+      settled(fleet_of({{0, 9000}, {0, 9000}, {1, 1000}, {2, 3000}}), RowPlan{}.holders);
+  EXPECT_NEAR(load_of(0, skewed), 512, 3);
+  EXPECT_NEAR(load_of(2, skewed), 256, 3);
+}
+
+TEST(RowPlacement, A_faster_node_holds_more_until_it_is_half_full) {
+  HolderFleet fleet = fleet_of({{0, 4000}, {1, 4000}}, 1);
+  fleet.nodes[0].speed = 3;
+  const auto holders = settled(fleet, RowPlan{}.holders);
+  EXPECT_NEAR(load_of(0, holders), 768, 3);
+  fleet.partition_bytes = 5;
+  EXPECT_NEAR(load_of(0, settled(fleet, holders)), 512, 3);
+}
+
+TEST(RowPlacement, Second_copies_give_way_when_memory_is_short) {
+  HolderFleet fleet = fleet_of({{0, 1000}, {1, 1000}, {2, 1000}});
+  auto holders = settled(fleet, RowPlan{}.holders);
+  EXPECT_EQ(count_lacking(fleet, holders, 2), 0u);
+  fleet.partition_bytes = 2;
+  holders = settled(fleet, holders);
+  EXPECT_EQ(count_lacking(fleet, holders, 1), 0u);
+  EXPECT_GT(count_lacking(fleet, holders, 2), 0u);
+  for (uint32_t node = 0; node < 3; ++node) EXPECT_LE(load_of(node, holders), 500);
+}
+
+TEST(RowPlacement, After_any_change_bounded_rounds_restore_the_copies_and_never_lose_the_last) {
+  for (uint64_t seed = 0; seed < 60; ++seed) {
+    Random random(seed);
+    HolderFleet fleet = fleet_of({}, 1 + seed % 2);
+    RowPlan plan;
+    for (int change = 0; change < 6; ++change) {
+      if (change > 2 && random.chance(0.6)) {
+        fleet.nodes[1 + random.below(fleet.nodes.size() - 1)].is_leaving = true;
+      } else {
+        const uint64_t memory = 2000 + random.below(8000);
+        fleet.nodes.push_back({random.below(3), {.room = memory, .limit = memory}});
+      }
+      if (change == 0) plan.holders = settled(fleet, plan.holders);
+      for (int round = 0; !(plan.moves = plan_moves(fleet, plan.holders, 100)).empty(); ++round) {
+        ASSERT_LT(round, 100) << seed;
+        for (uint32_t node = 0; node < fleet.nodes.size(); ++node) {
+          ASSERT_LE(std::ranges::count(plan.moves, node, &Move::source), 100);
+          ASSERT_LE(std::ranges::count(plan.moves, node, &Move::receiver), 100);
+        }
+        const uint32_t lacking = count_lacking(fleet, plan.holders, 1);
+        plan.carry_out_moves();
+        ASSERT_LE(count_lacking(fleet, plan.holders, 1), lacking) << seed;
+      }
+      ASSERT_EQ(count_lacking(fleet, plan.holders, fleet.possible_copies()), 0u) << seed;
+      for (const auto& [first, second] : plan.holders) {
+        ASSERT_TRUE(fleet.possible_copies() < 2 ||
+                    fleet.nodes[first].domain != fleet.nodes[second].domain)
+            << seed;
+      }
+    }
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::steps

@@ -1,0 +1,128 @@
+// The oracle of step_faults_test.cc, for a program with tables. Every micro-batch must also read
+// the rows that it reads in one worker that trains alone.
+#include <gtest/gtest.h>
+
+#include <cstdio>
+
+#include "tests/steps/faulty_job.h"
+#include "tests/support/seeds.h"
+
+namespace hemiola::test {
+namespace {
+
+const Training kWithTables{.has_tables = true};
+
+TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
+  const Seeds all_seeds = seeds(100, 2'000);
+  const Training with_leases{.micro_batches = 19, .has_tables = true};
+  const Observations expected = train_alone(kWithTables), leased = train_alone(with_leases);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    const bool leases = seed % 7 == 0;
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, leases ? with_leases : kWithTables);
+    if (leases) job.with_leases();
+    ASSERT_EQ(job.with_devices().with_machines().run(leases ? leased : expected, tally), "")
+        << replay_hint;
+  }
+  std::printf("  %lu jobs finished, %lu stopped, %lu lost rows; %lu kills, %lu joins\n",
+              tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins);
+  if (all_seeds.size() < 100) return;
+  // A second failure often comes before the copies are restored. The next two tests allow no loss.
+  EXPECT_GT(tally.finished, all_seeds.size() / 2);
+  EXPECT_GT(tally.kills, all_seeds.size() / 2);
+  EXPECT_GT(tally.joins, all_seeds.size() / 4);
+}
+
+Instant at(double time) { return Instant{} + seconds(time); }
+
+// Returns what is wrong with a job that must finish.
+std::string run_to_end(uint64_t seed, const Hardware& hardware, bool verbose) {
+  static const Observations expected = train_alone(kWithTables);
+  FaultyJob job(seed, Sabotage::none, verbose, kWithTables, hardware);
+  Tally tally;
+  std::string wrong = job.run(expected, tally);
+  for (const FaultyJob::Process& process : job.processes())
+    wrong += first_difference(process.seen, expected);
+  return wrong + (tally.finished == 1 ? "" : " It has not finished.");
+}
+
+// Two machines of two nodes begin, a third joins, and then any of them is lost. A run without the
+// loss shows when the new machine's copies are being filled.
+TEST(RowFaults, The_loss_of_a_machine_loses_no_row_even_while_copies_are_being_filled) {
+  const Seeds all_seeds = seeds(24, 600);
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    Hardware hardware{.machines = {1, 1, 2, 2, 3, 3}, .first_nodes = 4, .has_crashes = false};
+    for (const uint32_t node : {4u, 5u})
+      hardware.faults.push_back(sim::restart(at(0.05), NodeId{node}));
+    std::optional<Instant> joined, filled;
+    hardware.on_log = [&](Instant now, std::string_view line) {
+      if (!joined && line.find("joined: continuing") != line.npos) joined = now;
+      if (joined && !filled && line.starts_with("the rows are spread")) filled = now;
+    };
+    ASSERT_EQ(run_to_end(seed, hardware, false), "") << replay_hint;
+    ASSERT_TRUE(joined && filled) << replay_hint;
+
+    const Instant loss = *joined + seconds(Random(seed).uniform() * (*filled - *joined).seconds());
+    const auto first_lost = static_cast<uint32_t>(seed % 3) * 2;
+    for (const uint32_t node : {first_lost, first_lost + 1})
+      hardware.faults.push_back(sim::kill(loss, NodeId{node}));
+    ASSERT_EQ(run_to_end(seed, hardware, all_seeds.size() == 1), "") << replay_hint;
+  }
+}
+
+TEST(RowFaults, Nodes_that_leave_hand_over_the_only_copy_of_their_rows) {
+  const Seeds all_seeds = seeds(30, 1'000);
+  size_t departures = 0;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    Random random(seed);
+    Hardware hardware{.machines = {1, 2, 3, 4, 5, 6},
+                      .first_nodes = 3,
+                      .has_crashes = false,
+                      .settings = {"sync.copies=1"}};
+    const auto spared = static_cast<uint32_t>(random.below(3));
+    for (uint32_t node = 0; node < 4; ++node) {
+      const auto fault = node == 3 ? sim::restart : sim::leave;
+      if (node != spared)
+        hardware.faults.push_back(fault(at(random.uniform(0.05, 0.3)), NodeId{node}));
+    }
+    hardware.on_log = [&](Instant, std::string_view line) {
+      departures += line.ends_with("has left");
+    };
+    ASSERT_EQ(run_to_end(seed, hardware, all_seeds.size() == 1), "") << replay_hint;
+  }
+  EXPECT_GE(departures, all_seeds.size() / 2);
+}
+
+TEST(RowFaults, Holders_whose_copies_differ_stop_the_job) {
+  const Hardware hardware{.machines = {1, 2, 3, 4, 5, 6}, .first_nodes = 3, .has_crashes = false};
+  Tally tally;
+  for (uint64_t seed = 1; seed <= 50; ++seed) {
+    FaultyJob job(seed, Sabotage::sums_in_order_of_arrival, false, kWithTables, hardware);
+    if (job.run({}, tally).find("different copies") != std::string::npos) return;
+  }
+  FAIL();
+}
+
+TEST(RowFaults, Each_deliberate_defect_is_caught) {
+  using enum Sabotage;
+  const Observations expected = train_alone(kWithTables);
+  for (const Sabotage sabotage :
+       {answers_early, answers_late, reports_before_gradients, forgets_to_resend,
+        sums_stale_gradients, drops_update_before_resume, sums_in_order_of_arrival,
+        forgets_push_counts}) {
+    Tally tally;
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 300 && !is_caught; ++seed)
+      is_caught = !FaultyJob(seed, sabotage, false, kWithTables)
+                       .with_machines()
+                       .run(expected, tally)
+                       .empty();
+    EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::test
