@@ -152,6 +152,19 @@ TEST_P(SameLearning, More_nodes_do_not_make_the_model_worse) {
   }
 }
 
+class SameStart : public SameLearning {};
+
+// Each node fits the biases of the popular items at once, while the factors still have tiny
+// gradients. One node's error is hardly below that of predicting the mean.
+TEST_P(SameStart, Merging_does_not_overshoot_in_the_first_epoch_of_a_factorisation) {
+  const Learner learner{
+      "mf",
+      "rmse",
+      false,
+      {"data.examples=40000", "data.users=400", "data.items=300", "model.dim=8", "train.epochs=1"}};
+  EXPECT_LT(quality(learner, 16), 1.1 * quality(learner, 1));
+}
+
 class SameRegression : public SameLearning {};
 
 // The ten features of an example carry the same information, as a city and its zip code do, and the
@@ -178,6 +191,7 @@ TEST_P(SameRegression, Merging_is_stable_with_redundant_features_at_any_scale_of
   }
 }
 
+INSTANTIATE_TEST_SUITE_P(Merges, SameStart, testing::Values("merge"));
 INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("merge"));
 INSTANTIATE_TEST_SUITE_P(Schemes, SameLearning,
                          testing::Values("bsp", "ssp(3)", "essp(3)", "async", "allreduce", "merge",

@@ -262,6 +262,20 @@ BlockPlan MfTask::plan(uint32_t) const {
   return plan;
 }
 
+MergePlan MfTask::merge_plan() const {
+  if (options_.optimizer != Optimizer::adagrad) return {};
+  std::vector<float> ratings(size_t{users_} + items_);
+  for (uint32_t b = 0; b < grid_.blocks(); ++b) {
+    const MfGroup users = user_group(grid_.user_group(b)), items = item_group(grid_.item_group(b));
+    for (const MfRating& r : grid_.block(b))
+      ++ratings[users.key(r.user).value], ++ratings[items.key(r.item).value];
+  }
+  return {.rule = MergePlan::Rule::adagrad,
+          .rate = 2 * options_.rate,
+          .first_squares = 1,
+          .curvature = std::move(ratings)};
+}
+
 MfStep MfTask::step_for(float rate) const {
   MfStep step;
   step.factors = options_.factors;

@@ -98,12 +98,10 @@ class MfTask : public Task {
 
   // The loss of always predicting the mean rating.
   double baseline_loss() const override;
-  // The rate is doubled because both the user's row and the item's row change a prediction. The 1
-  // is AdaGrad's epsilon.
-  MergePlan merge_plan() const override {
-    if (options_.optimizer != Optimizer::adagrad) return {};
-    return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
-  }
+  // The rate is doubled because both the user's row and the item's row change a prediction. A
+  // row's curvature is that of its bias, which is its number of ratings. AdaGrad's sums would miss
+  // it, because they have only the gradients of the factors.
+  MergePlan merge_plan() const override;
 
   // Each staying group is split into one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }

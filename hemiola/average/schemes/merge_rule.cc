@@ -50,9 +50,9 @@ void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables) 
   if (tables.empty()) return;
   check_size("mean_example", plan.mean_example.size(), tables[0]);
   check_size("curvature", plan.curvature.size(), tables[0]);
-  if (!plan.curvature.empty() && (tables[0].row_length != 2 || tables[0].values() != 1)) {
+  if (!plan.curvature.empty() && tables[0].row_length != tables[0].values() + 1) {
     throw Error(
-        fmt::format("MergePlan::curvature needs rows of one value and one sum, which table `{}` "
+        fmt::format("MergePlan::curvature needs rows with one AdaGrad sum, which table `{}` "
                     "does not have; leave it empty",
                     tables[0].name));
   }
@@ -83,8 +83,9 @@ void MergeRule::compute_step_ratios(const float* changes, const std::vector<floa
   };
   if (!curvature_.empty()) {
     for (size_t k = 0; k < rows_; ++k) {
-      step_ratios_[k] = rate * shares[k] * curvature_[k] /
-                        std::sqrt(epsilon + before_[2 * k + 1] + std::abs(changes[2 * k + 1]));
+      const size_t at = k * width_ + values_;
+      step_ratios_[k] = kStepFactor * plan_.rate * shares[k] * curvature_[k] /
+                        std::sqrt(epsilon + before_[at] + std::abs(changes[at]));
     }
     return;
   }
@@ -116,7 +117,7 @@ void MergeRule::add(std::span<const float> changes, float share) {
     kernels.axpy(sum_.data(), takes_mean ? share : 1, changes.data(), changes.size());
   if (plan_.rule == MergePlan::Rule::adagrad) {
     for (size_t k = 0; k < shares_.size(); ++k) {
-      all_shares_[k] += shares_[k] = changes[2 * k] != 0 ? share : 0;
+      all_shares_[k] += shares_[k] = changes[k * width_] != 0 ? share : 0;
     }
     compute_step_ratios(changes.data(), shares_);
     for (size_t k = 0; k < rows_; ++k) row_statistic_[k] += step_ratios_[k] / (1 + step_ratios_[k]);

@@ -35,7 +35,7 @@ class MergeRule {
   // `before` holds the rows without the changes. It must stay valid until end(), and only `adagrad`
   // reads its contents. `curvature` has, for each row, the second derivative of the loss over the
   // examples that all nodes have trained on since the row was last merged. It may be given only for
-  // rows of one value and one AdaGrad sum.
+  // rows with one AdaGrad sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
   // Adds one node's changes. `share` is its fraction of all nodes' examples.

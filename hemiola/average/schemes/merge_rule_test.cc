@@ -50,6 +50,18 @@ TEST(MergeRule, A_given_curvature_is_used_even_if_the_gradients_are_small) {
   }
 }
 
+TEST(MergeRule, A_given_curvature_applies_to_all_values_of_a_row_with_one_sum) {
+  const std::vector<float> before(6), changes = {1, 2, 1e-4F, 1, 2, 1e-4F}, curvature = {0, 1e6F};
+  const MergePlan plan{MergePlan::Rule::adagrad, 0.1F, 1};
+  MergeRule rule(plan);
+  rule.begin({"rows", 2, 3, 2, {}}, before, curvature);
+  rule.add(changes, 0.5F);
+  rule.add(changes, 0.5F);
+  const auto change = rule.end();
+  EXPECT_NEAR(change[1], 4, 0.01);
+  EXPECT_NEAR(change[4], 2, 0.01);
+}
+
 TEST(MergeRule, The_change_of_a_row_that_only_one_node_has_changed_is_applied_in_full) {
   EXPECT_NEAR(merged(kByAdaGrad, {1, 1e8F}, {0, 0})[0], 1, 1e-5);
   EXPECT_EQ(merged(kShortSum, {0, 0}, {30, 40}), (TwoFloats{30, 40}));

@@ -52,10 +52,10 @@ struct MergePlan {
   // small changes that all shift the predictions would add up and overshoot.
   std::vector<float> mean_example;
 
-  // For `adagrad` with rows of one value and its sum of squared gradients: the second derivative of
-  // the loss of a whole epoch with respect to each value. It replaces the estimate from AdaGrad's
-  // sums, which is too low for a loss whose gradients vanish where the fit is good, such as the
-  // squared error.
+  // For `adagrad` with one sum of squared gradients in a row: the largest second derivative of the
+  // loss of a whole epoch with respect to a value of the row. It replaces the estimate from
+  // AdaGrad's sums, which is too low for a loss whose gradients vanish where the fit is good, such
+  // as the squared error.
   std::vector<float> curvature;
 };
 
