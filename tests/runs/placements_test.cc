@@ -8,7 +8,10 @@
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
+#include <map>
+#include <numeric>
 #include <set>
 #include <string>
 #include <vector>
@@ -214,6 +217,63 @@ TEST(Placements, A_push_that_is_lost_or_doubled_and_a_read_of_an_old_copy_are_ca
     EXPECT_EQ(with(Defect::loses_a_push), miscounted);
     EXPECT_EQ(with(Defect::pushes_twice), miscounted);
     EXPECT_EQ(with(Defect::reads_an_old_copy), std::set{Violation::read_went_backwards});
+  }
+}
+
+// Four nodes take steps of 0.1 ms under `async`. In each, a worker adds 1 to its own cell of the
+// rows that rows_of(worker, step) names, which it has announced two steps before.
+struct Usage {
+  static constexpr uint32_t kUsers = 4, kSteps = 2000, kDim = 64;
+
+  template <class RowsOf>
+  Usage(const std::string& placement, RowsOf rows_of) {
+    Config config{.nodes = kUsers,
+                  .scheme = "async",
+                  .settings = {"sync.placement=" + placement, "sync.copies=1"},
+                  .writes_files = false,
+                  .output = {.quiet = true},
+                  .simulation = {.ns_per_example = 1e5, .latency = 10e-6, .spread = 0.1}};
+    config.listener = [&](const RunEvent& event) {
+      const auto* finished = std::get_if<RunFinished>(&event);
+      if (finished) totals = finished->summary->totals;
+    };
+    std::map<uint64_t, std::array<float, kUsers>> pushes;
+    simulate(config, [&](Run& run) {
+      const Table table = run.table("cells", {.rows = 160, .dim = kDim});
+      for (uint32_t step = 0; step < kSteps; ++step) {
+        table.prefetch(rows_of(run.id(), step + 2), 2);
+        const std::vector<uint64_t> keys = rows_of(run.id(), step);
+        const Pulled rows = table.pull(keys);
+        std::vector<float> ones(keys.size() * kDim);
+        for (size_t i = 0; i < keys.size(); ++i) {
+          for (uint32_t w = 0; w < kUsers; ++w)
+            most_unseen = std::max(most_unseen, pushes[keys[i]][w] - rows[i][w]);
+          ++pushes[keys[i]][run.id()];
+          ones[i * kDim + run.id()] = 1;
+        }
+        table.push(keys, ones);
+        run.step(1);
+      }
+      run.barrier();
+    });
+  }
+
+  RunTotals totals;
+  float most_unseen = 0;  // of one worker's pushes to a row, when another read it
+};
+
+std::vector<uint64_t> twenty_rows_from(uint64_t first) {
+  std::vector<uint64_t> keys(20);
+  std::iota(keys.begin(), keys.end(), first);
+  return keys;
+}
+
+// Nodes that do not see each other's changes all correct the same error, and together overshoot. A
+// node collects its changes for up to 16 steps, and their way through the owner takes a few more.
+TEST(Placements, A_row_that_all_nodes_change_lags_by_few_steps_however_short_these_are) {
+  for (const char* placement : {"relocate", "replicate", "nups", "intent"}) {
+    const Usage usage(placement, [](uint64_t, uint32_t) { return twenty_rows_from(0); });
+    EXPECT_LE(usage.most_unseen, 24) << placement;
   }
 }
 

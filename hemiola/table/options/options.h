@@ -64,10 +64,7 @@ struct TableOptions {
   // A strict table allows only uncompressed floats.
   RowCoding coding;
 
-  // The least time between two backups of changed rows, unless a worker waits for one. Without a
-  // staleness bound it is also the least time between two refreshes, unless the placement is
-  // "static". A longer time can harm training, because nodes that do not see each other's changes
-  // of a row all correct the same error, and together overshoot.
+  // The least time between two backups of changed rows, unless a worker waits for one.
   Duration sync_interval = milliseconds(10);
   // After a membership change, workers wait until a table of up to this size is balanced and backed
   // up. A larger table is copied while they train.

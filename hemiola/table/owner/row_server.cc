@@ -223,19 +223,15 @@ void RowServer::poll() {
   }
 }
 
-bool RowServer::is_round_due(NodeId node) {
+bool RowServer::is_round_due(NodeId node) const {
   const Subscriber& subscriber = subscribers_[node.value];
   const bool bounded = table_.options.staleness.bounded();
   if (subscriber.announced_clock < (bounded ? complete_ : last_barrier_)) return true;
   if (!subscriber.has_credit) return false;
   // Without a staleness bound, a round that has no rows only serves the statistics, so it is only
   // piggybacked on another message.
-  if (!directory_.has_stale_copies(node))
-    return subscriber.announced_clock < complete_ && context_.frames.is_open(node);
-  if (context_.now >= subscriber.next_round) return true;
-  context_.wake_at(subscriber.next_round);
-  rounds_may_be_due_ = true;
-  return false;
+  return directory_.has_stale_copies(node) ||
+         (subscriber.announced_clock < complete_ && context_.frames.is_open(node));
 }
 
 void RowServer::send_round(NodeId to) {
@@ -248,8 +244,6 @@ void RowServer::send_round(NodeId to) {
   Subscriber& subscriber = subscribers_[to.value];
   subscriber.has_credit = false;
   subscriber.announced_clock = complete_;
-  if (table_.policy.gathers_changes() && !outgoing_.empty())
-    subscriber.next_round = context_.now + table_.options.sync_interval;
 }
 
 }  // namespace hemiola::table

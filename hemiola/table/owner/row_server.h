@@ -70,8 +70,6 @@ class RowServer {
   struct Subscriber {
     bool has_credit = false;
     Clock announced_clock;
-    // Until then a credit brings no rows, though a round may still announce a clock.
-    Instant next_round;
   };
   // If `values` is null, the row does not exist yet and has its initial values.
   struct Outgoing {
@@ -89,7 +87,7 @@ class RowServer {
   void send_rows(NodeId to, CopyMode mode, std::span<const Outgoing> rows);
   // Returns the row's initial values, which are valid until the next call.
   const float* missing_row(Key key);
-  bool is_round_due(NodeId node);
+  bool is_round_due(NodeId node) const;
   void send_round(NodeId to);
 
   Context& context_;
