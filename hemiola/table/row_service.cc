@@ -1,6 +1,7 @@
 #include "hemiola/table/row_service.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "hemiola/table/clock_tree.h"
 #include "hemiola/table/owner/row_expiry.h"
@@ -301,7 +302,7 @@ void RowService::act_on_intents(WorkerId worker, Clock clock) {
         mode == CopyMode::temporary
             ? table_.options.staleness.needed(std::max(intent.first, clock), last_barrier_)
             : table_.options.staleness.needed(clock, last_barrier_);
-    if (wanted_.hot_rows) wanted_.hot_rows->count(intent.keys);
+    if (wanted_.hot_rows) count_uses(parts.cache, intent.keys);
     if (policy.follows_intents()) wanted_.begin_intent(intent.keys);
     prefetch_rows(parts, intent.keys, mode, needed, int64_t{intent.last.value} - clock.value);
     if (policy.follows_intents()) intents_.keep(worker, std::move(intent));
@@ -314,6 +315,20 @@ void RowService::act_on_intents(WorkerId worker, Clock clock) {
   std::erase_if(change.cold, [&](Key key) { return wanted_.is_wanted(key); });
   prefetch_rows(parts, change.hot, CopyMode::subscription, last_barrier_, 0);
   stop_wanting(parts, change.cold);
+}
+
+// A lease serves a row that one node uses, however often, so only the uses of shared rows count. A
+// subscription shows that a row is shared, because its only user would be granted the lease.
+void RowService::count_uses(RowCache& cache, std::span<const Key> keys) {
+  if (!table_.policy.leases()) return wanted_.hot_rows->count(keys);
+  std::vector<Key> shared;
+  std::ranges::copy_if(keys, std::back_inserter(shared), [&](Key key) {
+    if (table_.owner_of(key) == context_.place.self) return server_.is_shared(key);
+    const uint32_t slot = cache.find(key);
+    return slot != RowCache::kNoSlot && cache.entry(slot).state == CacheEntry::State::subscribed;
+  });
+  wanted_.hot_rows->count(shared);
+  wanted_.hot_rows->skip(keys.size() - shared.size());
 }
 
 void RowService::prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode,

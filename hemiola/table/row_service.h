@@ -70,6 +70,7 @@ class RowService final : public TableService {
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
   // The caller of the next three functions holds the cache's lock.
   void act_on_intents(WorkerId worker, Clock clock);
+  void count_uses(RowCache& cache, std::span<const Key> keys);
   void prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
                      int64_t clocks);
   void stop_wanting(CacheParts& parts, std::span<const Key> keys);

@@ -277,5 +277,22 @@ TEST(Placements, A_row_that_all_nodes_change_lags_by_few_steps_however_short_the
   }
 }
 
+// The changes of a leased row are sent once, and those of a replicated one all the time.
+TEST(Placements, Nups_does_not_replicate_rows_that_one_node_at_a_time_uses_in_a_burst) {
+  const auto in_turns = [](uint64_t worker, uint32_t step) {
+    return twenty_rows_from(20 * ((2 * worker + step / 200) % 8));
+  };
+  EXPECT_LT(Usage("nups", in_turns).totals.bytes_sent,
+            1.2 * Usage("relocate", in_turns).totals.bytes_sent);
+}
+
+TEST(Placements, Nups_replicates_rows_that_several_nodes_use_often) {
+  const auto at_random = [](uint64_t worker, uint32_t step) {
+    return twenty_rows_from(20 * (mix(worker, step) % 8));
+  };
+  EXPECT_LT(4 * Usage("nups", at_random).totals.tables.total().missed_rows,
+            Usage("relocate", at_random).totals.tables.total().missed_rows);
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -1,5 +1,5 @@
 // Finds the rows that this node uses so often that it should always have a copy. A use is a cache
-// miss or an intent.
+// miss or an intent. Under "nups" an intent counts only while another node has the row too.
 //
 // Counting every key would take memory in proportion to the table, so this uses the frequent items
 // algorithm of Misra and Gries. The counts are halved whenever the hot rows are chosen anew.
@@ -21,6 +21,8 @@ class HotRows {
   void set_limit(size_t limit);
 
   void count(std::span<const Key> keys);
+  // Notes uses that make no row hot. They still bring the next choice nearer.
+  void skip(size_t uses) { counted_ += uses; }
   void tick() { ++clocks_; }
   bool is_hot(Key key) const { return hot_.find(key) != KeyIndex::kAbsent; }
 

@@ -53,6 +53,8 @@ class RowServer {
   // Sends the rounds that are due.
   void poll();
 
+  // Whether another node has a subscription or a lease for this row.
+  bool is_shared(Key key) const { return directory_.find(key) != Directory::kNoEntry; }
   size_t directory_entries() const { return directory_.size(); }
 
  private:
