@@ -71,6 +71,7 @@ void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
                        .can_average = model.can_average(),
                        .is_dense = model.is_dense(),
                        .has_partitions = model.rotates(),
+                       .gains_from_intents = model.gains_from_intents(),
                        .needs_exact_sums = model.is_exact(),
                        .replicas_fit = replicas_fit});
   model.check(parallelism_of(job));

@@ -25,6 +25,23 @@ TEST(JobSync, Table_schemes_rotate_partitions_by_default_where_that_is_possible)
             "\"rotate\" sends partitions uncompressed; remove sync.compress");
 }
 
+TEST(JobSync, Embeddings_follow_intents_by_default_under_essp) {
+  const auto job = [](const char* kind, const char* more) {
+    return job_with({"cluster.nodes=4", std::string("model.kind=") + kind, "data.train=x", more});
+  };
+  const auto placement = [](const Job& of) { return of.engine.text("sync.placement"); };
+  for (const char* kind : {"kge", "word2vec"}) {
+    EXPECT_EQ(placement(without_replicas(job(kind, "job.seed=1"))), "intent");
+    EXPECT_EQ(placement(job(kind, "sync.scheme=essp(1)")), "intent");
+    for (const char* more : {"sync.scheme=async", "sync.scheme=ssp(3)", "sync.placement=static",
+                             "sync.tables.a=bsp strict", "sync.placements.a=replicate"}) {
+      EXPECT_EQ(placement(job(kind, more)), "static") << more;
+    }
+  }
+  EXPECT_EQ(placement(job("mf", "sync.compress=bf16")), "intent");
+  EXPECT_EQ(placement(job("linear", "sync.scheme=essp(3)")), "static");
+}
+
 TEST(JobSync, Several_nodes_change_the_default_scheme) {
   EXPECT_EQ(job_with({"cluster.nodes=4"}).engine.text("sync.scheme"), "rotate");
   const Job job = job_with({"cluster.nodes=4", "model.kind=linear"});

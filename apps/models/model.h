@@ -123,6 +123,8 @@ class Model {
   virtual bool is_dense() const { return false; }
   // Whether it supports the scheme `rotate`, which requires Task::partitions().
   virtual bool rotates() const { return false; }
+  // Whether it trains faster with the placement `intent` than with `static`.
+  virtual bool gains_from_intents() const { return false; }
   // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 

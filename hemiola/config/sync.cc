@@ -80,11 +80,14 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
   o.placement = Placement{};
 }
 
-// Whether rotation is the default placement. Partitions cannot be compressed, and the order in
-// which they visit the nodes depends on timing, which rules out strict runs.
-bool should_rotate(const SyncOptions& o, const SyncContext& context) {
-  return context.workload.has_partitions && o.average.codec == CodecRule::Kind::none &&
-         !any_strict(o) && o.placements.empty();
+// Where rows move depends on timing, which rules out strict runs. Partitions cannot be compressed.
+// `intent` refreshes copies unasked, as essp does, and without a bound it can learn less per epoch.
+const char* default_placement(const SyncOptions& o, const SyncContext& context) {
+  if (o.scheme->rotate) return "rotate";
+  if (context.nodes == 1 || any_strict(o) || !o.placements.empty()) return "static";
+  if (context.workload.has_partitions && o.average.codec == CodecRule::Kind::none) return "rotate";
+  const bool is_essp = o.scheme->staleness.push && o.scheme->staleness.bounded();
+  return is_essp && context.workload.gains_from_intents ? "intent" : "static";
 }
 
 void check_rotation(const SyncOptions& o, const SyncContext& context) {
@@ -123,8 +126,7 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
   }
   const bool lockfree = (scheme.shared || scheme.rotate) && context.workload.can_average;
   if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
-  const bool rotates = scheme.rotate || (context.nodes > 1 && should_rotate(o, context));
-  if (!o.placement) o.placement = parse_placement(rotates ? "rotate" : "static");
+  if (!o.placement) o.placement = parse_placement(default_placement(o, context));
   check_rotation(o, context);
   complete_placement(o);
 }

@@ -38,6 +38,8 @@ struct Workload {
   bool is_dense = false;              // every step changes all parameters
   // Each block needs only a few partitions, as in matrix factorisation.
   bool has_partitions = false;
+  // Steps announce their rows in advance, and a node often has a row to itself for several steps.
+  bool gains_from_intents = false;
   // No update may be lost or rounded, as in a topic model, whose parameters are counts.
   bool needs_exact_sums = false;
   bool replicas_fit = true;  // a node has the memory for whole replicas of the model

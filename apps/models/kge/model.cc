@@ -36,6 +36,7 @@ std::string choice_text(const KgeDefaults::Values& chosen) {
 class KgeModel final : public Model {
  public:
   DataForm form() const override { return DataForm::triples; }
+  bool gains_from_intents() const override { return true; }
 
   void declare(Settings& s, const DataOptions&) override {
     KgeOptions& o = options_;

@@ -42,6 +42,7 @@ class MfModel final : public Model {
     declare_batch(s, options_.batch).automatic();
   }
   bool rotates() const override { return true; }
+  bool gains_from_intents() const override { return true; }
   void complete(DataOptions& data) override { hemiola::check(source_, data); }
   bool inherits_pairs() const override { return true; }
   std::vector<std::string> inherited_facts() const override { return {"mean", "unit"}; }

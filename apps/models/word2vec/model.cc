@@ -76,6 +76,7 @@ class PlainWordPredictor final : public Predictor {
 class Word2VecModel final : public Model {
  public:
   DataForm form() const override { return DataForm::text; }
+  bool gains_from_intents() const override { return true; }
 
   void declare(Settings& s, const DataOptions&) override {
     using Sharing = Word2VecOptions::Sharing;
