@@ -58,7 +58,7 @@ def test_a_growing_table_gives_up_second_copies_before_the_job_runs_out_of_memor
                 for ids in step:
                     model(ids).sum().backward()
         """), nodes=2, options=["cluster.memory_mb=40"])
-        return job.wait(), [event["text"] for event in job.events("warning")]
+        return job.wait(), [event["text"] for event in job.events("log")]
 
     code, warnings = train(45_000)  # 46 MB, and each node has room for 32
     assert code == 0 and any("no second copy" in text for text in warnings)
