@@ -19,6 +19,10 @@ NODES, THREADS = 8, 8
 EPOCHS, TARGET_EPOCHS = 6, 3  # the target is the quality of one node after TARGET_EPOCHS
 # The authors' program took 6.2 ms on our machine for a fact: 201 updates of 3 rows of 8 kB.
 SECONDS_PER_BYTE = 6.2e-3 / (201 * 3 * 8000)
+# The simulator runs the real tables but charges no time for them, so we charge these seconds for
+# each row that is read, each byte and each message. They are fitted to the CPU time of all systems
+# below, within a factor of two. Measuring it anew would let the machine's load decide verdicts.
+SECONDS_PER_READ, SECONDS_PER_SENT_BYTE, SECONDS_PER_MESSAGE = 0.4e-6, 2e-9, 1e-6
 
 # `row_bytes` is the size in the paper, and `rows` counts the rows of all updates of an example.
 Task = namedtuple("Task", "metric row_bytes rows seeds data")
@@ -53,6 +57,13 @@ def systems(job):
             "intent": placed("intent")}
 
 
+def look_up_seconds(summary):
+    """What the tables of all nodes have cost for an example."""
+    reads = summary["rows"]["local"] + summary["rows"]["remote"]
+    return (SECONDS_PER_READ * reads + SECONDS_PER_SENT_BYTE * summary["bytes_sent"]
+            + SECONDS_PER_MESSAGE * summary["messages"]) / summary["samples"]
+
+
 def measure(lab, job, inputs, settings):
     """Returns a Result for each seed."""
     task = TASKS[job]
@@ -67,12 +78,7 @@ def measure(lab, job, inputs, settings):
         return list(zip(itertools.accumulate(epoch["seconds"] for epoch in summary["epochs"]),
                         (epoch["metrics"][task.metric] for epoch in summary["epochs"])))
 
-    # The simulator runs the real tables but charges no time for them. The CPU time that it needs
-    # beyond that for one node is their cost on both sides. Tests must not depend on such a time.
-    look_up = 0
-    if not lab.short:
-        alone, together = run([], 1), run(cluster, 1)
-        look_up = (together["cpu_seconds"] - alone["cpu_seconds"]) / together["samples"]
+    look_up = look_up_seconds(run(cluster, 1))
 
     def result(seed):
         summary = run(cluster, EPOCHS, seed, look_up)
