@@ -1,6 +1,7 @@
 """Which placement trains graph embeddings fastest, when no node can hold all of them?
 
-The target and the claims below were fixed before the first run on several nodes.
+The target and the claims below were fixed before the first run on several nodes. The runs under
+essp(3), which is the default for such a job, and their claim were added afterwards.
 """
 
 import itertools
@@ -12,6 +13,7 @@ from .picture import lines, svg
 
 JOB = "large_graph"
 PLACEMENTS = ["static", "relocate", "replicate(1000)", "nups", "intent"]
+BOUNDED, BOUNDED_PLACEMENTS = "essp(3)", ["static", "intent"]
 LIMIT_MB, CACHE_MB = 350, 32  # per node; the single node of the baseline has no limit
 SIMULATED_NODES, REAL_NODES = [4, 16], 4
 # The target is this share of the MRR that one node has after this many epochs.
@@ -38,13 +40,15 @@ def large_graph(lab):
     graph = data.large_graph(lab)
     limited = [*graph, f"cluster.memory_mb={LIMIT_MB}"]
 
-    def sharded(placement, nodes):
-        return [*limited, f"--nodes={nodes}", "sync.scheme=async", "sync.copies=1",
+    def sharded(placement, nodes, scheme="async"):
+        return [*limited, f"--nodes={nodes}", f"sync.scheme={scheme}", "sync.copies=1",
                 f"sync.cache_mb={CACHE_MB}", f"sync.placement={placement}"]
 
     baseline, real_baseline = lab.run(JOB, graph), lab.run_real(JOB, graph)
     target = TARGET_SHARE * training_curve(baseline)[TARGET_EPOCHS][1]
     simulated = {n: {p: lab.run(JOB, sharded(p, n)) for p in PLACEMENTS} for n in SIMULATED_NODES}
+    bounded = {n: {p: lab.run(JOB, sharded(p, n, BOUNDED)) for p in BOUNDED_PLACEMENTS}
+               for n in SIMULATED_NODES}
     real = {p: lab.run_real(JOB, sharded(p, REAL_NODES)) for p in PLACEMENTS}
 
     def seconds(run):
@@ -62,7 +66,9 @@ def large_graph(lab):
     columns = [f"seconds to MRR {target:.3f}", "seconds per epoch", "final MRR", "bytes per fact"]
     tables = [
         [["simulated", *columns], row("1 node, no limit", baseline),
-         *(row(f"{n} nodes, `{p}`", run) for n in simulated for p, run in simulated[n].items())],
+         *(row(f"{n} nodes, `{p}`", run) for n in simulated for p, run in simulated[n].items()),
+         *(row(f"{n} nodes, `{p}` under `{BOUNDED}`", run)
+           for n in bounded for p, run in bounded[n].items())],
         [["real processes", *columns[2:], "CPU seconds", "peak MB of a node"],
          real_row("1 node, no limit", real_baseline),
          *(real_row(f"{REAL_NODES} nodes, `{p}`", run) for p, run in real.items())]]
@@ -83,4 +89,6 @@ def large_graph(lab):
             and is_out_of_memory(lab, [*limited, "--nodes=4", "sync.scheme=merge"]),
         f"no real node takes more than {LIMIT_MB} MB":
             all(run["peak_mb"] <= LIMIT_MB for run in real.values()),
+        f"under {BOUNDED}, intent reaches the target sooner than static":
+            all(seconds(runs["intent"]) < seconds(runs["static"]) for runs in bounded.values()),
         **scaling_claims}, refuted=list(scaling_claims))
