@@ -25,6 +25,8 @@ std::optional<double> CommunicationDetector::observe(const Waited& waited, Insta
 }
 
 CommunicationBound advise_on_communication(double share, const SyncMethod& sync_method) {
+  // Neither compression nor averaging applies to their rows.
+  if (sync_method.has_exact_tables) return {share, "", "try larger micro-batches, or fewer nodes"};
   const std::optional<AverageRule>& average = sync_method.average;
   if (average && average->kind == AverageRule::Kind::diloco) {
     AverageRule longer = *average;

@@ -33,6 +33,7 @@ struct SyncMethod {
   std::optional<AverageRule> average = {};
   bool bounds_staleness = false;
   bool is_compressed = false;  // its exact steps are
+  bool has_exact_tables = false;
 };
 
 // `share` is the result of observe().

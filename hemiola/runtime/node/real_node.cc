@@ -356,7 +356,7 @@ void RealNode::on_ready(const std::exception* failure) {
     const Scheme& scheme = *setup_.engine().sync.scheme;
     const auto& steps = node_->declared().exact_steps();
     cluster_->sync_method = {steps.has_value(), scheme.average, scheme.staleness.bounded(),
-                             steps && steps->bits > 0};
+                             steps && steps->bits > 0, steps && !steps->tables.empty()};
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
     cluster_->state_values = state_values_of(node_->declared(), setup_.engine().cluster.nodes);
