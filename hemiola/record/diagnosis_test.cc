@@ -88,6 +88,17 @@ TEST(Diagnosis, The_failure_and_the_rejoining_of_a_node_are_described_in_one_sen
                 "Node 2 left after 4 s; training paused for 50 ms."}));
 }
 
+TEST(Diagnosis, A_failure_before_a_restart_is_not_said_to_have_lost_nothing) {
+  RunRecord run = three_equal_nodes();
+  run.facts.state = RunFacts::State::finished;
+  run.processes[0].incidents = {{Incident::Kind::failed, 3, 1, 0.1},
+                                {Incident::Kind::restarted, 4, 0, 1},
+                                {Incident::Kind::failed, 5, 2, 0.1}};
+  const std::vector<std::string> sentences = diagnose(run).incidents;
+  EXPECT_FALSE(sentences.front().ends_with("nothing was lost."));
+  EXPECT_TRUE(sentences.back().ends_with("nothing was lost."));
+}
+
 TEST(Diagnosis, An_empty_record_has_no_bottleneck) {
   EXPECT_EQ(diagnose({}).findings.at(0).cause, Bottleneck::none);
 }

@@ -219,7 +219,9 @@ TEST(Audits, No_healthy_machine_is_convicted_beside_a_faulty_one_whatever_fails)
     const auto has_ended_job = [](const Process& process) {
       return process.error == ErrorCode::disputed || process.error == ErrorCode::diverged;
     };
-    if (std::ranges::none_of(job.processes(), has_ended_job)) ASSERT_EQ(wrong, "") << replay_hint;
+    if (std::ranges::none_of(job.processes(), has_ended_job)) {
+      ASSERT_EQ(wrong, "") << replay_hint;
+    }
     for (const Conviction& conviction : job.convictions_in_summary())
       ASSERT_EQ(faulty.hardware.machines[conviction.node], faulty.machine) << replay_hint;
   }
