@@ -6,7 +6,7 @@ usage: bench/embeddings/exact.py [CASE ...]    as root, on an idle machine with 
 It trains the model of examples/pytorch/clicks.py. The cases are:
 
   speeds  Three nodes with CPU quotas of 1 : 2 : 4 take steps of 14 micro-batches. The reference is
-          the sum of their speeds, from a lone node under the largest quota, before and after.
+          the sum of their speeds, when each trains alone at the same time.
   dlrm    The same with the dense layers of MLPerf's DLRM, beside which the rows cost little.
   large   A table of 2 GB trains alone, while its checkpoints are timed. It then trains on five
           machines that may use less than that, of which one is lost and replaced, and is resumed
@@ -42,8 +42,8 @@ from quotas import Quotas  # noqa: E402
 SHARES = (0.8, 0.4, 0.2)  # of a core
 MEMORY_MB = 1900
 # The dimension, the examples of an epoch, of a batch and of a micro-batch, and the epochs.
-JOBS = {"speeds": (16, 14 * 2048 * 40, 14 * 2048, 2048, 1), "large": (512, 86_000, 512, 64, 2),
-        "dlrm": (128, 14 * 512 * 25, 14 * 512, 512, 1)}
+JOBS = {"speeds": (16, 14 * 2048 * 100, 14 * 2048, 2048, 1), "large": (512, 86_000, 512, 64, 2),
+        "dlrm": (128, 14 * 512 * 100, 14 * 512, 512, 1)}
 ENVIRONMENT = os.environ | {"OMP_NUM_THREADS": "1", "HEMIOLA_TOKEN": secrets.token_hex()}
 
 
@@ -55,6 +55,8 @@ def train(job: str, notes: Path) -> None:
     optimizer = torch.optim.Adam(model.parameters(), lr=0.0003)
     run = hemiola.torch.join(model, optimizer, name="clicks")
     (notes / f"pid-{run.id}").write_text(str(os.getpid()))
+    while job != "large" and not (notes / "may-begin").exists():
+        time.sleep(0.1)
     loader = run.loader(GeneratedClicks(examples), batch_size, micro_batch_size,
                         collate_fn=already_a_batch)
     for _ in run.epochs(epochs):
@@ -91,21 +93,31 @@ def wait_until(launcher: subprocess.Popen, condition: Callable[[], object]) -> N
         time.sleep(0.1)
 
 
-def steps_per_second(job: str, notes: Path, nodes: int) -> float:
-    launcher = start(job, notes, "run", "-n", nodes, "--out=run", "checkpoint.every=none")
-    wait_until(launcher, lambda: steps_in(notes))
-    with Quotas(SHARES[:nodes]) as quotas:
-        quotas.assign([int((notes / f"pid-{node}").read_text()) for node in range(nodes)])
+def steps_per_second(job: str, folders: list[Path]) -> float:
+    """Divides three nodes among jobs that run at the same time, and adds up their speeds."""
+    nodes = len(SHARES) // len(folders)
+    launchers = [start(job, notes, "run", "-n", nodes, "--out=run", "checkpoint.every=none")
+                 for notes in folders]
+    pids = [notes / f"pid-{node}" for notes in folders for node in range(nodes)]
+    wait_until(launchers[0], lambda: all(pid.exists() and pid.read_text() for pid in pids))
+    with Quotas(SHARES) as quotas:
+        quotas.assign([int(pid.read_text()) for pid in pids])
+        for notes in folders:
+            (notes / "may-begin").touch()
+        wait_until(launchers[-1], lambda: len(steps_in(folders[-1])) >= 8 * nodes)
+        # The first third is left out, in which the speeds are measured.
+        times = [[step["time"] for step in steps_in(notes)] for notes in folders]
+        times = [of_job[len(of_job) // 3:] for of_job in times]
+    for launcher in launchers:
+        launcher.send_signal(signal.SIGINT)
         launcher.wait()
-    times = [step["time"] for step in steps_in(notes)[10:]]
-    return (len(times) - 1) / (times[-1] - times[0])
+    return sum((len(of_job) - 1) / (of_job[-1] - of_job[0]) for of_job in times)
 
 
 def compare_speeds(job: str, folder: Path) -> bool:
-    before, together, after = (steps_per_second(job, folder / f"{job}-{turn}", nodes)
-                               for turn, nodes in enumerate((1, 3, 1)))
-    print(f"steps per second: {before:.3f} and {after:.3f} alone, {together:.3f} together")
-    summed = (before + after) / 2 * sum(SHARES) / SHARES[0]
+    summed = steps_per_second(job, [folder / f"{job}-{share}" for share in SHARES])
+    together = steps_per_second(job, [folder / job])
+    print(f"steps per second: {summed:.3f} in three jobs, {together:.3f} in one")
     return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", ">=0.85")
 
 
