@@ -20,7 +20,6 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
   for (NodeId node{0}; node.value < nodes_; ++node.value) {
     sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
     are_measured = are_measured && estimates.speed_of(node).settled() > 0;
-    if (rows_) rows_->on_speed(node, estimates.speed_of(node).settled(), now);
   }
   sample_.is_untypical = !is_warm_ || audit_ || (rows_ && rows_->is_copying());
   sample_.has_ended = has_ended;
@@ -120,10 +119,8 @@ void Coordinator::resume(Instant now, Outbox& out) {
   for (auto& entry : statuses_) {
     if (!entry.second.has_model) meeting_.set_lacks_model(entry.first);
     needs_audit_ = needs_audit_ || entry.second.needs_audit;
-    if (rows_) {
+    if (rows_)
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
-      rows_->on_speed(entry.first, entry.second.micro_batch_seconds, now);
-    }
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
   }

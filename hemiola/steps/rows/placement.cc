@@ -1,7 +1,6 @@
 #include "hemiola/steps/rows/placement.h"
 
 #include <algorithm>
-#include <cmath>
 #include <map>
 #include <set>
 #include <utility>
@@ -51,32 +50,26 @@ class MovePlanner {
            std::max(fleet_.partition_bytes, 1.0);
   }
 
+  // A domain holds a partition only once, however much memory it has.
   void set_quotas() {
-    const double wanted = fleet_.possible_copies() * kPartitions;
-    double low = 1e-20, high = 1e10;
-    while (high > low * 1.0001) {
-      const double middle = std::sqrt(low * high);
-      (set_quotas(middle) < wanted - 0.5 ? low : high) = middle;
+    std::map<uint64_t, double> memory;
+    double total = 0;
+    for (const HolderFleet::Node& node : fleet_.nodes) {
+      if (node.is_leaving) continue;
+      memory[node.domain] += static_cast<double>(node.memory.limit);
+      total += static_cast<double>(node.memory.limit);
     }
-    set_quotas(high);
-  }
-
-  // Returns their sum. A domain holds a partition only once, however much memory it has.
-  double set_quotas(double partitions_per_byte) {
-    std::map<uint64_t, double> by_domain;
+    double largest = 0;
+    for (const auto& [domain, bytes] : memory) largest = std::max(largest, bytes);
+    const uint32_t copies = fleet_.possible_copies();
     for (uint32_t n = 0; n < nodes_.size(); ++n) {
       if (!stays(fleet_, n)) continue;
-      const double share = partitions_per_byte * static_cast<double>(fleet_.nodes[n].memory.limit);
-      const double for_speed = std::min(share * fleet_.nodes[n].speed, capacity_of(n) / 2);
-      nodes_[n].quota = std::min(std::max(share, for_speed), kTakesCopiesUpTo * capacity_of(n));
-      by_domain[domain_of(n)] += nodes_[n].quota;
+      const double for_one_copy = copies * largest <= total         ? total / copies
+                                  : memory[domain_of(n)] == largest ? largest
+                                                                    : total - largest;
+      const double share = static_cast<double>(fleet_.nodes[n].memory.limit) / for_one_copy;
+      nodes_[n].quota = std::min(kPartitions * share, kTakesCopiesUpTo * capacity_of(n));
     }
-    double sum = 0;
-    for (uint32_t n = 0; n < nodes_.size(); ++n) {
-      nodes_[n].quota *= kPartitions / std::max<double>(by_domain[domain_of(n)], kPartitions);
-      sum += nodes_[n].quota;
-    }
-    return sum;
   }
 
   // The first is the holder that the partition should rather keep.

@@ -3,8 +3,7 @@
 // 1. Each partition has a holder that is not leaving.
 // 2. It has a second one in another failure domain, if the job wants two copies and memory allows.
 //    A node that is almost full drops partitions that have another holder.
-// 3. The nodes hold shares in proportion to their memory. Every step waits for the slowest holder,
-//    so a faster node takes more, until its room is half full.
+// 3. The nodes hold shares in proportion to their memory.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +18,6 @@ struct HolderFleet {
     uint64_t domain = 0;
     RowMemory memory = {};
     bool is_leaving = false;
-    double speed = 1;  // relative to the slowest
   };
 
   std::vector<Node> nodes;

@@ -34,15 +34,6 @@ TEST(RowPlacement, Shares_follow_the_memory_but_no_machine_holds_a_partition_twi
   EXPECT_NEAR(load_of(2, skewed), 256, 3);
 }
 
-TEST(RowPlacement, A_faster_node_holds_more_until_it_is_half_full) {
-  HolderFleet fleet = fleet_of({{0, 4000}, {1, 4000}}, 1);
-  fleet.nodes[0].speed = 3;
-  const auto holders = settled(fleet, RowPlan{}.holders);
-  EXPECT_NEAR(load_of(0, holders), 768, 3);
-  fleet.partition_bytes = 5;
-  EXPECT_NEAR(load_of(0, settled(fleet, holders)), 512, 3);
-}
-
 TEST(RowPlacement, Second_copies_give_way_when_memory_is_short) {
   HolderFleet fleet = fleet_of({{0, 1000}, {1, 1000}, {2, 1000}});
   auto holders = settled(fleet, RowPlan{}.holders);

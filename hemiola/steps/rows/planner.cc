@@ -15,8 +15,6 @@ constexpr double kShareOfTime = 0.25;
 constexpr double kShareOfMemory = 1.0 / 32;  // for copies on their way
 // Sparse tables grow, so a placement that is good now may not stay so.
 constexpr Duration kReviewInterval = seconds(1);
-// Rows move only for a large and lasting difference in speed.
-constexpr double kSpeedMemorySeconds = 60, kSpeedTolerance = 1.5;
 
 }  // namespace
 
@@ -24,7 +22,6 @@ RowPlanner::RowPlanner(const Options& options, std::span<const Member> members)
     : shortest_round_(options.tuning.shortest_round),
       fleet_{.copies = options.copies},
       has_origin_(members.size()),
-      seconds_(members.size()),
       round_bytes_(static_cast<double>(options.tuning.first_round_bytes)) {
   for (const uint64_t domain : failure_domains(members)) fleet_.nodes.push_back({domain});
 }
@@ -109,25 +106,8 @@ void RowPlanner::estimate_partition_bytes() {
   fleet_.partition_bytes = std::max(bytes / copies, 1.0);
 }
 
-void RowPlanner::on_speed(NodeId node, double micro_batch_seconds, Instant now) {
-  auto& [smoothed, updated] = seconds_[node.value];
-  const double age = (now - std::exchange(updated, now)).seconds();
-  const double weight = smoothed == 0 ? 1 : std::min(age / kSpeedMemorySeconds, 0.5);
-  if (micro_batch_seconds > 0) smoothed += weight * (micro_batch_seconds - smoothed);
-}
-
-void RowPlanner::update_speeds() {
-  const double slowest = std::ranges::max(seconds_).first;
-  for (size_t n = 0; n < seconds_.size(); ++n) {
-    double& speed = fleet_.nodes[n].speed;
-    const double measured = seconds_[n].first > 0 ? slowest / seconds_[n].first : 1;
-    if (std::max(measured / speed, speed / measured) > kSpeedTolerance) speed = measured;
-  }
-}
-
 void RowPlanner::plan_round(Instant now, Outbox& out) {
   estimate_partition_bytes();
-  update_speeds();
   for (const HolderFleet::Node& node : fleet_.nodes)
     round_bytes_ = std::min(round_bytes_, kShareOfMemory * static_cast<double>(node.memory.limit));
   round_bytes_ = std::max(round_bytes_, fleet_.partition_bytes);

@@ -28,7 +28,6 @@ class RowPlanner {
 
   // Returns a node whose copy of some rows differs from this one's, if there is any.
   std::optional<NodeId> on_result(NodeId node, const RowResult& result);
-  void on_speed(NodeId node, double micro_batch_seconds, Instant now);  // 0 if it is unknown
   void on_copies_received(Instant now) { round_ended_ = now; }
   // Sends the plan of the next step, if that differs.
   void commit(Instant now, Outbox& out);
@@ -39,7 +38,6 @@ class RowPlanner {
 
  private:
   void estimate_partition_bytes();
-  void update_speeds();
   void adapt_rounds(Instant now);
   void plan_round(Instant now, Outbox& out);
   void report_copies(Outbox& out);
@@ -52,7 +50,6 @@ class RowPlanner {
   std::vector<bool> has_origin_;  // by node
   uint64_t origin_bytes_ = 0;
   std::map<size_t, std::pair<NodeId, uint64_t>> hashes_;  // of the open step, by their index
-  std::vector<std::pair<double, Instant>> seconds_;  // by node: smoothed, and when that was done
 
   double round_bytes_;  // that one node may send or receive
   Instant round_began_, round_ended_, next_round_;
