@@ -22,11 +22,21 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
     const bool leases = seed % 7 == 0;
     FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, leases ? with_leases : kWithTables);
     if (leases) job.with_leases();
+    const uint64_t lost_before = tally.model_lost;
     ASSERT_EQ(job.with_devices().with_machines().run(leases ? leased : expected, tally), "")
         << replay_hint;
+    if (tally.model_lost == lost_before) continue;
+    // The oracle would take any error of all nodes for a loss of the model.
+    std::set<ErrorCode> errors;
+    for (const FaultyJob::Process& process : job.processes()) {
+      if (process.error && process.seen.has_model) errors.insert(*process.error);
+    }
+    if (errors.erase(ErrorCode::state_lost)) errors.erase(ErrorCode::job_failed);
+    EXPECT_TRUE(errors.empty()) << replay_hint;
   }
-  std::printf("  %lu jobs finished, %lu stopped, %lu lost rows; %lu kills, %lu joins\n",
-              tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins);
+  std::printf(
+      "  %lu jobs finished, %lu stopped, %lu lost rows or never began; %lu kills, %lu joins\n",
+      tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins);
   if (all_seeds.size() < 100) return;
   // A second failure often comes before the copies are restored. The next two tests allow no loss.
   EXPECT_GT(tally.finished, all_seeds.size() / 2);
@@ -96,14 +106,25 @@ TEST(RowFaults, Nodes_that_leave_hand_over_the_only_copy_of_their_rows) {
   EXPECT_GE(departures, all_seeds.size() / 2);
 }
 
-TEST(RowFaults, Holders_whose_copies_differ_stop_the_job) {
-  const Hardware hardware{.machines = {1, 2, 3, 4, 5, 6}, .first_nodes = 3, .has_crashes = false};
-  Tally tally;
-  for (uint64_t seed = 1; seed <= 50; ++seed) {
+TEST(RowFaults, Holders_whose_copies_differ_stop_the_job_unless_it_only_warns) {
+  Hardware hardware{.machines = {1, 2, 3, 4, 5, 6}, .first_nodes = 3, .has_crashes = false};
+  const auto error_of_job = [&](uint64_t seed) {
     FaultyJob job(seed, Sabotage::sums_in_order_of_arrival, false, kWithTables, hardware);
-    if (job.run({}, tally).find("different copies") != std::string::npos) return;
-  }
-  FAIL();
+    Tally tally;
+    job.run({}, tally);
+    return job.processes().front().error;
+  };
+  uint64_t seed = 1;
+  while (seed < 20 && error_of_job(seed) != ErrorCode::disputed) ++seed;
+  ASSERT_LT(seed, 20u);
+
+  bool has_warned = false;
+  hardware.settings = {"cluster.on_mismatch=warn"};
+  hardware.on_log = [&](Instant, std::string_view line) {
+    has_warned = has_warned || line.find("different copies") != line.npos;
+  };
+  EXPECT_EQ(error_of_job(seed), std::nullopt);
+  EXPECT_TRUE(has_warned);
 }
 
 TEST(RowFaults, Each_deliberate_defect_is_caught) {
