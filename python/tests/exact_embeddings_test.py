@@ -84,6 +84,17 @@ def test_a_checkpoint_of_a_framework_is_not_combined_with_other_rows():
         program.lightning(ckpt_path=next(Path().glob("checkpoints/*.ckpt")))
 
 
+def test_accelerate_warns_that_clipping_misses_the_rows():
+    from hemiola.accelerate import Accelerator
+
+    accelerator, model = Accelerator(), program.Model()
+    accelerator.prepare(model, torch.optim.SGD(model.parameters(), lr=0.1),
+                        torch.utils.data.DataLoader(program.examples(8, seed=1)))
+    for _ in accelerator.epochs(1):
+        with pytest.warns(match="neither clips"):
+            accelerator.clip_grad_norm_(model.parameters(), 1)
+
+
 def test_an_adapter_refuses_a_scheme():
     with pytest.raises(hemiola.Error, match="only in exact steps"):
         program.accelerate(scheme="ssp(3)")

@@ -122,7 +122,7 @@ class Accelerator(SingleWriter):
             self.step_loss = iterations.step.loss
 
     def clip_grad_norm_(self, *arguments: Any, **options: Any) -> Any:
-        if self.run:
+        if self._training and self._training.run._stepper.rows:
             warn_of_clipping(self.run.model, "clip_grad_norm_()")
         return super().clip_grad_norm_(*arguments, **options)
 
