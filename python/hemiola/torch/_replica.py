@@ -1,7 +1,7 @@
 """Keeps the trained parameters of a model in one array, on which the engine can average them.
 
-Float32 tensors on the CPU become views of it. Those on a device, and those of
-other types, have a *mirror* there: a copy that is synchronised before and after the engine uses it.
+Float32 tensors on the CPU become views of it. Those on a device, and those of other types, have a
+*mirror* there: a copy that is synchronised before and after the engine uses it.
 Persistent buffers follow the parameters, except non-finite ones such as attention masks.
 """
 
