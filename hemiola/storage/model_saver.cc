@@ -134,6 +134,8 @@ void ModelSaver::finish(std::span<const double> sums) {
 
 void ModelSaver::write_shards(std::span<double> out) {
   const std::vector<ShardContent> given = std::exchange(contents_, {});
+  HEMIOLA_CHECK(data_.tables.size() ==
+                (given.empty() ? tables_.model_table_count() : given.size()));
   std::error_code error;
   fs::create_directories(folder_, error);
   if (error)
