@@ -43,6 +43,9 @@ class RowAccess {
                                                                : generation.state->client();
   }
 
+  // For tables without a client. A push usually finds the batch of its pull here.
+  table::KeyBatch& batch_of(std::span<const Key> keys) { return batcher_.batch_of(keys); }
+
   // The result is valid until the next call.
   std::span<float* const> locate(Parameters& from, TableId table, std::span<const Key> keys,
                                  Access access);
@@ -68,6 +71,7 @@ class RowAccess {
   // Scratch space. Under "rotate", `latched_` has the partition of each row.
   std::vector<float*> rows_, latched_;
   std::vector<float> delta_;
+  table::KeyBatcher batcher_;
 };
 
 }  // namespace hemiola::runtime

@@ -30,7 +30,7 @@ void TablePushes::check_push(const TablePart& part) const {
 void TablePushes::collect(const TablePart& part) {
   steps::RowGradient& gradient =
       gradients_->emplace_back(part.table, optimizers_.learning_rate(part.table));
-  gradient.set_to_sum(batcher_.batch_of(part.keys), {&part.updates, 1},
+  gradient.set_to_sum(access_.batch_of(part.keys), {&part.updates, 1},
                       declared_.table(part.table).length);
 }
 

@@ -40,7 +40,6 @@ class TablePushes {
   std::optional<std::vector<steps::RowGradient>> gradients_;
 
   // Scratch space.
-  table::KeyBatcher batcher_;
   std::vector<Client::Update> pushes_;
   std::vector<OptimizerStep> steps_;  // by part
 };

@@ -47,7 +47,7 @@ std::shared_ptr<TableReads::Copies> TableReads::unused_buffer(WorkerGeneration& 
 table::KeyBatch& TableReads::make_room(WorkerGeneration& generation, TableId table,
                                        std::span<const Key> keys, bool with_base, Copies& copies) {
   Client* const client = access_.client_of(generation);
-  table::KeyBatch& batch = client ? client->batch_of(table, keys) : batcher_.batch_of(keys);
+  table::KeyBatch& batch = client ? client->batch_of(table, keys) : access_.batch_of(keys);
   copies.places = batch.places;
   const size_t floats = batch.keys.size() * declared_.table(table).length;
   auto& memory = copies.memory;

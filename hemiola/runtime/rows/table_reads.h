@@ -51,9 +51,7 @@ class TableReads {
   RowAccess& access_;
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;  // by table
 
-  // Scratch space.
-  table::KeyBatcher batcher_;
-  std::vector<Client::Read> reads_;
+  std::vector<Client::Read> reads_;  // scratch space
 };
 
 }  // namespace hemiola::runtime
