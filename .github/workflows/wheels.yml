@@ -1,4 +1,4 @@
-# Builds a wheel for each supported version of Python, with the settings in pyproject.toml, and
+# Builds the wheels for Python 3.11 and for all later ones, with the settings in pyproject.toml, and
 # publishes nothing. This workflow passes actionlint, but has not been run on GitHub.
 name: Wheels
 

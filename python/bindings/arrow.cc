@@ -67,7 +67,8 @@ nb::object number_at(const char* format, const Array& a, int64_t i) {
     case 'L':
       return nb::int_(a.get<uint64_t>(i));
     case 'e':
-      return nb::float_(PyFloat_Unpack2(a.buffers[1] + 2 * i, /*little_endian=*/1));
+      return nb::module_::import_("struct").attr("unpack")("<e",
+                                                           nb::bytes(a.buffers[1] + 2 * i, 2))[0];
     case 'f':
       return nb::float_(a.get<float>(i));
     case 'g':

@@ -29,9 +29,12 @@ bool add_plain_id(std::string& text, PyObject* id) {
     const long long number = PyLong_AsLongLongAndOverflow(id, &overflow);
     return overflow == 0 && add_number(text, number);
   }
-  if (!PyUnicode_Check(id) || !PyUnicode_IS_ASCII(id)) return false;
-  const std::string_view word(static_cast<const char*>(PyUnicode_DATA(id)),
-                              PyUnicode_GET_LENGTH(id));
+  if (!PyUnicode_Check(id)) return false;
+  Py_ssize_t size = 0;
+  const char* const utf8 = PyUnicode_AsUTF8AndSize(id, &size);
+  if (!utf8) PyErr_Clear();
+  if (!utf8 || size != PyUnicode_GetLength(id)) return false;
+  const std::string_view word(utf8, utf8 + size);
   const auto needs_escaping = [](char c) { return c <= ' ' || c == '\\'; };
   if (word.empty() || word[0] <= '%' || std::ranges::any_of(word, needs_escaping)) return false;
   text += word;
@@ -83,7 +86,7 @@ void for_each_cell(const Cells& columns, const nb::list& encoders, size_t first_
         if (numbers[c]) {
           number(c, numbers[c][row]);
         } else {
-          other(c, PyList_GET_ITEM(columns[c].ptr(), row), PyList_GET_ITEM(encoders.ptr(), c));
+          other(c, PyList_GetItem(columns[c].ptr(), row), PyList_GetItem(encoders.ptr(), c));
         }
       }
     }
