@@ -38,7 +38,8 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--kill", action="store_true", help="node 0 fails half way")
     arguments = parser.parse_args()
-    should_fail = arguments.kill and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0"
+    should_fail = arguments.kill and (os.environ["HEMIOLA_NODE"]
+                                      == os.environ["HEMIOLA_RESTARTS"] == "0")
 
     held_out = GeneratedClicks(arguments.held_out, FIRST_HELD_OUT)
     torch.manual_seed(arguments.seed)

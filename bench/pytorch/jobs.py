@@ -88,7 +88,7 @@ class Job:
             self._start([*launcher, *self._command(self._system)], environment)
         else:
             for rank in range(self._workers):
-                self._start(self._command(self._system), environment | {"RANK": str(rank)})
+                self._start(self._command(self._system), environment | {"HEMIOLA_NODE": str(rank)})
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -46,7 +46,7 @@ _STAND_IN = """
 import os, socket, sys
 node = socket.socket(socket.AF_UNIX)
 node.connect(os.environ["NODE_SOCKET"])
-socket.send_fds(node, [os.environb[b"RANK"]], [int(os.environ["HEMIOLA_CONTROL_FD"])])
+socket.send_fds(node, [os.environb[b"HEMIOLA_NODE"]], [int(os.environ["HEMIOLA_CONTROL_FD"])])
 sys.exit(0 if node.recv(1) else 1)
 """
 
@@ -191,7 +191,7 @@ class Nodes:
         sys.exit(agent.wait())
 
     def _train_as(self, rank: int) -> None:
-        os.environ["RANK"] = str(rank)  # for log()
+        os.environ["HEMIOLA_NODE"] = str(rank)  # for log()
         log("started")
         self._train(Node(rank, self._settings))
 

@@ -27,7 +27,7 @@ class Options(NamedTuple):
 
 
 def rank() -> int:
-    return int(os.environ["RANK"])
+    return int(os.environ["HEMIOLA_NODE"])
 
 
 def log(kind: str, **fields: Any) -> None:

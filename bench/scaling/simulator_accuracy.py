@@ -28,7 +28,7 @@ def main(program=HERE.parents[1] / "build" / "hemiola"):
     with tempfile.TemporaryDirectory() as folder:
         slow = Path(folder, "slow")
         slow.write_text(f'#!/bin/sh\nexec "{program}" "$@" '
-                        '${RANK:+--stall-chance=1 --stall=3ms}\n')
+                        '${HEMIOLA_NODE:+--stall-chance=1 --stall=3ms}\n')
         slow.chmod(0o755)
         done = compare(slow, "--only", "mf", "--runs", "1")
     if done.returncode != 1 or "2 simulated nodes take 0." not in done.stderr:

@@ -34,7 +34,7 @@ ROW_BYTES = 64 * 4
 # Wraps each node's command, and moves the process into its control group if there is one. When the
 # launcher restarts a killed node, the wrapper kills itself, so that the node does not rejoin.
 WRAPPER = """[ "$HEMIOLA_RESTARTS" = 0 ] || kill -9 $$
-[ -z "$0" ] || echo $$ > "$0/hemiola-node-$RANK/cgroup.procs" || exit 1
+[ -z "$0" ] || echo $$ > "$0/hemiola-node-$HEMIOLA_NODE/cgroup.procs" || exit 1
 exec "$@"
 """
 

@@ -95,6 +95,9 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
   ::setenv(kControlFdVariable, std::to_string(control).c_str(), 1);
   ::fcntl(notes_.fd(), F_SETFD, 0);
   ::setenv(kWorkNotesVariable, std::to_string(notes_.fd()).c_str(), 1);
+  // Each node is to take itself for the only one, and neither start DDP nor divide the data.
+  ::unsetenv("RANK");
+  ::setenv("WORLD_SIZE", "1", 1);
   for (const auto& [name, value] : startup.environment) ::setenv(name.c_str(), value.c_str(), 1);
   if (state_.user_program) prepare_user_program();
   exec_words(command.words);

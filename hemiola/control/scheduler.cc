@@ -182,12 +182,12 @@ std::optional<SchedulerTask> find_task(const Environment& environment) {
 }
 
 void refuse_descendant_of_node(const Environment& environment) {
-  const auto size = environment.find("WORLD_SIZE");
+  const auto size = environment.find(kNodesVariable);
   if (environment.contains(kAgentVariable) && size != environment.end() && size->second != "1") {
     throw Error(
         "this process descends from a node of `hemiola run`, but has not inherited its place in "
         "the job; let the programs in between keep the descriptor in HEMIOLA_CONTROL_FD open, or "
-        "unset WORLD_SIZE to train alone");
+        "unset HEMIOLA_NODES to train alone");
   }
 }
 

@@ -10,6 +10,8 @@ namespace hemiola {
 // Names the socket at which a node may ask its agent to "deliver", "follow" or "withdraw" a path
 // (agent/workspace.h), or for a link. A request ends when the node stops sending.
 inline constexpr const char* kAgentVariable = "HEMIOLA_AGENT";
+// How many nodes the job had at its start.
+inline constexpr const char* kNodesVariable = "HEMIOLA_NODES";
 
 // For a process without an agent. They throw Error if it is one of several, because each would
 // train a model of its own.

@@ -102,7 +102,7 @@ TEST(Scheduler, One_of_several_processes_may_not_train_alone) {
   for (const Environment& e : {kSlurm, kTorch, kOpenMpi})
     EXPECT_THROW(refuse_several_tasks(e), Error);
   refuse_several_tasks({{"RANK", "0"}, {"WORLD_SIZE", "1"}});
-  EXPECT_THROW(refuse_descendant_of_node(with(kTorch, {{kAgentVariable, "/s"}})), Error);
+  EXPECT_THROW(refuse_descendant_of_node({{kAgentVariable, "/s"}, {kNodesVariable, "2"}}), Error);
   refuse_descendant_of_node(kTorch);
 }
 

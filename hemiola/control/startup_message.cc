@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "hemiola/control/run_identity.h"
+#include "hemiola/control/scheduler.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
 #include "hemiola/core/wire.h"
@@ -49,10 +50,9 @@ StartupMessage startup_message_for(StartupMessage startup, const NodePlace& plac
   startup.place.precedes_job = place.precedes_job;
   startup.place.instance = random_id();
   if (place.joins_later) startup.flags.faults.throwing_step = 0;
-  // The variables of torchrun, with which a program chooses its GPU, for example.
   Environment& variables = startup.environment;
-  variables["RANK"] = std::to_string(place.self.value);
-  variables["WORLD_SIZE"] = std::to_string(startup.nodes);
+  variables["HEMIOLA_NODE"] = std::to_string(place.self.value);
+  variables[kNodesVariable] = std::to_string(startup.nodes);
   variables["HEMIOLA_RESTARTS"] = std::to_string(restarts);
   return startup;
 }

@@ -109,18 +109,18 @@ TEST_F(Supervise, A_reported_failure_decides_the_result_and_is_printed_once) {
   EXPECT_EQ(run_program("send failed; exit 0"), kRetryStatus);
 }
 
-TEST_F(Supervise, A_program_without_Hemiola_gets_its_rank_and_runs_to_its_end) {
+TEST_F(Supervise, A_program_without_Hemiola_gets_no_rank_for_DDP_and_runs_to_its_end) {
   EXPECT_EQ(run_program(R"(
-    if [ $RANK = 1 ]; then await 0; sleep 0.3; fi
-    echo $LOCAL_RANK $WORLD_SIZE $LOCAL_WORLD_SIZE $HEMIOLA_RESTARTS $MASTER_ADDR > $RANK)"),
+    if [ $HEMIOLA_NODE = 1 ]; then await 0; sleep 0.3; fi
+    echo $LOCAL_RANK $LOCAL_WORLD_SIZE $HEMIOLA_RESTARTS $WORLD_SIZE ${RANK-none} > $HEMIOLA_NODE)"),
             0);
-  EXPECT_EQ(folder_.read("1"), "1 2 2 0 127.0.0.1\n");
+  EXPECT_EQ(folder_.read("1"), "1 2 0 1 none\n");
   EXPECT_NE(printed_.find("has not joined the job"), std::string::npos) << printed_;
 }
 
 TEST_F(Supervise, A_program_that_fails_ends_the_others_and_passes_on_its_exit_code) {
   // Exit code 4 equals kLeftStatus, but must not be taken to mean that the node has left.
-  EXPECT_EQ(run_program("[ $RANK = 1 ] && exit 4; sleep 1000"), 4);
+  EXPECT_EQ(run_program("[ $HEMIOLA_NODE = 1 ] && exit 4; sleep 1000"), 4);
   EXPECT_EQ(printed_, "hemiola: node 1 ended with exit code 4\n");
 }
 
@@ -135,22 +135,22 @@ TEST_F(Supervise, Exit_0_in_the_middle_of_the_job_is_a_failure) {
 }
 
 TEST_F(Supervise, A_program_may_continue_after_the_job_and_may_still_fail) {
-  EXPECT_EQ(run_program("send done; [ $RANK = 0 ] || { sleep 3; touch late; }"), 0);
+  EXPECT_EQ(run_program("send done; [ $HEMIOLA_NODE = 0 ] || { sleep 3; touch late; }"), 0);
   EXPECT_TRUE(folder_.has("late"));
-  EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
+  EXPECT_EQ(run_program("send done; exit $((HEMIOLA_NODE * 7))"), 7);
 }
 
 TEST_F(Supervise, A_node_that_has_left_or_came_too_late_may_exit_with_any_code) {
   prepare("late", {kFailedStatus, ErrorCode::job_over, "the job is over"});
   config_.cluster.survives_failures = false;
-  EXPECT_EQ(run_program("[ $RANK = 1 ] && send left && exit 9; send done"), 0);
-  EXPECT_EQ(run_program("[ $RANK = 1 ] && send late && exit 9; send done"), 0);
+  EXPECT_EQ(run_program("[ $HEMIOLA_NODE = 1 ] && send left && exit 9; send done"), 0);
+  EXPECT_EQ(run_program("[ $HEMIOLA_NODE = 1 ] && send late && exit 9; send done"), 0);
 }
 
 TEST_F(Supervise, A_killed_program_is_restarted_without_restarting_the_others) {
   EXPECT_EQ(run_program(R"(
-    echo $HEMIOLA_RESTARTS >> starts$RANK
-    [ $RANK$HEMIOLA_RESTARTS != 10 ] || kill -KILL $$)"),
+    echo $HEMIOLA_RESTARTS >> starts$HEMIOLA_NODE
+    [ $HEMIOLA_NODE$HEMIOLA_RESTARTS != 10 ] || kill -KILL $$)"),
             0);
   EXPECT_EQ(folder_.read("starts0"), "0\n");
   EXPECT_EQ(folder_.read("starts1"), "0\n1\n");
@@ -158,7 +158,7 @@ TEST_F(Supervise, A_killed_program_is_restarted_without_restarting_the_others) {
 
 TEST_F(Supervise, A_crash_and_failed_restarts_cost_only_their_node) {
   EXPECT_EQ(run_program(R"(
-    case $RANK$HEMIOLA_RESTARTS in
+    case $HEMIOLA_NODE$HEMIOLA_RESTARTS in
       00) await back; send done;;
       10) send advanced; ulimit -c 0; kill -SEGV $$;;
       11) exit 1;;
@@ -211,7 +211,7 @@ TEST_F(Supervise, The_children_of_a_script_end_with_it) {
 }
 
 TEST_F(Supervise, A_signal_is_forwarded_to_a_program_that_has_not_joined_the_job) {
-  EXPECT_EQ(run_program("[ $RANK = 1 ] && signal_launcher; sleep 1000"), 128 + SIGTERM);
+  EXPECT_EQ(run_program("[ $HEMIOLA_NODE = 1 ] && signal_launcher; sleep 1000"), 128 + SIGTERM);
 }
 
 TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_job) {

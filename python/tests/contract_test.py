@@ -50,7 +50,7 @@ def parent_of(pid):
 
 
 def rank_of(pid):
-    return int(re.search(r"\0RANK=(\d+)", Path(f"/proc/{pid}/environ").read_text())[1])
+    return int(re.search(r"\0HEMIOLA_NODE=(\d+)", Path(f"/proc/{pid}/environ").read_text())[1])
 
 
 def is_beside_launcher(job, pid):

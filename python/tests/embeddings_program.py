@@ -48,7 +48,7 @@ def predictions_of(model):
 def train(epochs, kills=False, **options):
     """With `kills`, node 0 fails in the second epoch, and its replacement trains in the third."""
     is_replacement = kills and os.environ["HEMIOLA_RESTARTS"] != "0"
-    will_be_killed = kills and os.environ["RANK"] == "0" and not is_replacement
+    will_be_killed = kills and os.environ["HEMIOLA_NODE"] == "0" and not is_replacement
     torch.manual_seed(0)
     model = Model()
     optimizer = torch.optim.Adam(model.parameters())

@@ -468,7 +468,7 @@ def test_a_job_whose_dense_part_is_averaged_survives_a_kill_resumes_and_predicts
 def test_nodes_with_different_embeddings_raise_an_error():
     job = Job(write_script("""
         import os, hemiola.torch, torch
-        model = hemiola.torch.Embedding("users", 4 + int(os.environ["RANK"]))
+        model = hemiola.torch.Embedding("users", 4 + int(os.environ["HEMIOLA_NODE"]))
         run = hemiola.torch.join(model)
         try:
             next(iter(run.loader(torch.arange(10), 2, 1)))

@@ -157,7 +157,7 @@ def test_a_node_0_that_is_killed_before_the_job_begins_still_resumes_from_the_ur
     result_of(train(url, 2))
     reset_local_files()
     kill = ("import os\n"
-            "if os.environ['RANK'] == os.environ['HEMIOLA_RESTARTS'] == '0':\n"
+            "if os.environ['HEMIOLA_NODE'] == os.environ['HEMIOLA_RESTARTS'] == '0':\n"
             "    os.kill(os.getpid(), 9)\n")
     Path("job.py").write_text(kill + PROGRAM)
     done = subprocess.run([*COMMAND, "run", "-n", "2", sys.executable, "job.py", url, "5"],

@@ -22,7 +22,7 @@ PROGRAM = f"""
     run = hemiola.join()
     exact = run._exact_steps([("sum", {VALUES}, False)], save=lambda: [b"0"], load=lambda _: None)
     ramp = np.arange({VALUES}, dtype=np.float32) % 61
-    dies = sys.argv[1:] and os.environ["RANK"] == os.environ.get("HEMIOLA_RESTARTS", "0") == "0"
+    dies = sys.argv[1:] and os.environ["HEMIOLA_NODE"] == os.environ["HEMIOLA_RESTARTS"] == "0"
     for step in exact.steps({STEPS}):
         for index in exact.micro_batches(24):
             time.sleep(0.01)  # simulates work, or one machine might take all micro-batches

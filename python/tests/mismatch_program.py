@@ -10,7 +10,7 @@ import torch
 from torch import nn
 
 PLAN = sys.argv[1:]
-IS_ODD = os.environ.get("RANK") == ("0" if "on_leader" in PLAN else "1")
+IS_ODD = os.environ.get("HEMIOLA_NODE") == ("0" if "on_leader" in PLAN else "1")
 EPOCHS = 5 if "longer" in PLAN else 4
 
 
@@ -44,7 +44,7 @@ if "other_threads" in PLAN:
 optimizer = torch.optim.AdamW(model.parameters(), lr=0.01)
 scaler = torch.amp.GradScaler("cpu", init_scale=2**22 if "fp16" in PLAN else 2**16)
 
-run = hemiola.torch.join(model, optimizer, [scaler], check_every=4)
+run = hemiola.torch.join(model, optimizer, [scaler], check_every=4, seed=1)
 if "late_loader" in PLAN:
     run.barrier()
 if "loader_in_epoch" not in PLAN:

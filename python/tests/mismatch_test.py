@@ -194,7 +194,7 @@ def test_two_nodes_that_disagree_stop_and_keep_the_checkpoint_on_which_they_agre
 def test_two_healthy_nodes_both_finish(plan):
     script = write_script(f"""
         import os, runpy
-        if {"other_instructions" in plan} and os.environ["RANK"] == "1":
+        if {"other_instructions" in plan} and os.environ["HEMIOLA_NODE"] == "1":
             os.environ |= dict(ATEN_CPU_CAPABILITY="default", MKL_ENABLE_INSTRUCTIONS="SSE4_2")
         runpy.run_path({str(PROGRAM)!r})
     """)

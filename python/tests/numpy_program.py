@@ -63,7 +63,8 @@ FAULTS = {"kill": lambda: os.kill(os.getpid(), signal.SIGKILL), "term": stop_wit
 
 
 def train(faults=(), **options):
-    node, is_first = os.environ.get("RANK", "0"), os.environ.get("HEMIOLA_RESTARTS", "0") == "0"
+    node = os.environ.get("HEMIOLA_NODE", "0")
+    is_first = os.environ.get("HEMIOLA_RESTARTS", "0") == "0"
     planned = [fault.split(":")[1:] for fault in faults if is_first and fault.split(":")[0] == node]
     random = np.random.default_rng(0)
     x = random.normal(size=(STEPS * MICRO_BATCHES * EXAMPLES, FEATURES)).astype(np.float32)
@@ -102,4 +103,4 @@ if __name__ == "__main__":
     threading.Thread(target=threading.Event().wait, daemon=True).start()
     resume = os.environ.get("RESUME")
     result = train(sys.argv[1:], resume=resume)
-    Path(f"result-{os.environ.get('RANK', 0)}.json").write_text(json.dumps(result))
+    Path(f"result-{os.environ.get('HEMIOLA_NODE', 0)}.json").write_text(json.dumps(result))

@@ -61,7 +61,7 @@ def job_with(fault, nodes=3, epochs="run.epochs(1)"):
         from signal import SIGKILL, SIGSEGV, raise_signal
 
         def at(*place):
-            node, restarts = int(os.environ["RANK"]), int(os.environ["HEMIOLA_RESTARTS"])
+            node, restarts = int(os.environ["HEMIOLA_NODE"]), int(os.environ["HEMIOLA_RESTARTS"])
             {fault}
 
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -152,7 +152,7 @@ def test_a_second_ctrl_c_ends_a_process_that_is_busy():
 def test_ctrl_c_ends_the_wait_for_a_node_that_never_joins():
     job = Job(write_script("""
         import os, signal, hemiola
-        if os.environ["RANK"] == "1":
+        if os.environ["HEMIOLA_NODE"] == "1":
             signal.pause()
         run = hemiola.join()
         open("joined", "w").close()

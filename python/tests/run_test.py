@@ -282,7 +282,7 @@ def test_a_signal_stops_a_script_with_threads_and_keeps_a_checkpoint():
 def test_a_mean_has_the_same_bits_in_all_workers_although_the_leader_is_killed():
     script = write_script("""
         import json, os, signal, time, hemiola, numpy as np
-        doomed = (os.environ.get("RANK"), os.environ.get("HEMIOLA_RESTARTS")) == ("0", "0")
+        doomed = (os.environ.get("HEMIOLA_NODE"), os.environ.get("HEMIOLA_RESTARTS")) == ("0", "0")
         def score(batch):
             if doomed:
                 os.kill(os.getpid(), signal.SIGKILL)
@@ -291,7 +291,7 @@ def test_a_mean_has_the_same_bits_in_all_workers_although_the_leader_is_killed()
         data = np.random.default_rng(0).normal(size=1003)
         run = hemiola.join()
         means = [run.mean(score(batch) for batch in run.shard(data, size)) for size in (50, 2000)]
-        json.dump(means, open(f"means-{os.environ.get('RANK', 'solo')}.json", "w"))
+        json.dump(means, open(f"means-{os.environ.get('HEMIOLA_NODE', 'solo')}.json", "w"))
     """)
     assert Job(script).wait() == 0
     assert Job(script, nodes=3).wait() == 0

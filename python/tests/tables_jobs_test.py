@@ -16,7 +16,8 @@ from jobs import Job, write_script
 COUNTING = """
     import os, signal, sys, hemiola, numpy as np
     ids = np.arange(-600, 600) * (2**53 + 1)
-    doomed = "kill" in sys.argv and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0"
+    doomed = "kill" in sys.argv and (os.environ["HEMIOLA_NODE"]
+                                     == os.environ["HEMIOLA_RESTARTS"] == "0")
     run = hemiola.join(scheme="ssp(3)")
     counts = run.table("counts", dim=2, exact=True)
     users = run.table("users", dim=4, init=hemiola.constant(1), optimizer=hemiola.Adagrad(lr=0.1))
@@ -53,7 +54,7 @@ def test_a_job_that_loses_rows_of_an_exact_table_restarts_from_its_checkpoint():
     # Without backups, one failure is enough to lose rows.
     script = write_script("""
         import os, signal, hemiola, numpy as np
-        doomed = os.environ["RANK"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
+        doomed = os.environ["HEMIOLA_NODE"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
         run = hemiola.join()
         counts = run.table("counts", rows=100, exact=True)
         for epoch in run.epochs(3):
@@ -120,7 +121,7 @@ def test_dense_pushes_are_summed_under_rotate_and_averaged_under_allreduce(schem
 def test_a_script_that_describes_its_examples_learns_under_merge_although_a_node_is_killed():
     script = write_script("""
         import os, signal, hemiola, numpy as np
-        doomed = os.environ["RANK"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
+        doomed = os.environ["HEMIOLA_NODE"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
         ids = np.arange(800) % 20
         run = hemiola.join(scheme="merge")
         table = run.table("t", rows=20, init=hemiola.constant(100))
@@ -166,7 +167,7 @@ def test_each_node_starts_from_its_part_of_pretrained_vectors():
 def test_a_blocked_pull_lets_other_threads_run_and_is_ended_by_ctrl_c():
     job = Job(write_script("""
         import os, signal, threading, hemiola
-        if os.environ["RANK"] == "1":  # it never joins
+        if os.environ["HEMIOLA_NODE"] == "1":  # it never joins
             signal.pause()
         run = hemiola.join()
         table = run.table("t")
@@ -228,7 +229,7 @@ def test_an_endless_loop_takes_in_a_replacement_and_resumes_with_its_state():
         import os, signal, sys, hemiola
         from pathlib import Path
         is_replacement = os.environ["HEMIOLA_RESTARTS"] != "0"
-        doomed = "kill" in sys.argv and os.environ["RANK"] == "1" and not is_replacement
+        doomed = "kill" in sys.argv and os.environ["HEMIOLA_NODE"] == "1" and not is_replacement
         run = hemiola.join()
         counts = run.table("counts", rows=1)
         progress = run.state("progress", {"round": 0, "full_rounds": 0})

@@ -90,7 +90,8 @@ def fault_in_micro_batch(plan, number):
         os.kill(os.getpid(), signal.SIGKILL)
     if plan == "chaos" and number == 14 and is_first_at("frozen"):
         os.kill(os.getpid(), signal.SIGSTOP)
-    if plan == "node_0" and number >= 12 and os.environ["RANK"] == "0" and is_first_at("killed"):
+    if (plan == "node_0" and number >= 12 and os.environ["HEMIOLA_NODE"] == "0"
+            and is_first_at("killed")):
         os.kill(os.getpid(), signal.SIGKILL)
     if plan == "exception" and number == 3:
         raise KeyError("a mistake in the program")
@@ -119,7 +120,7 @@ def fault_before_update(plan, number, run):
 
 def main(plan):
     # Each process has its own seed. The job starts from the weights of the leader, node 0.
-    node = int(os.environ.get("RANK", 0))
+    node = int(os.environ.get("HEMIOLA_NODE", 0))
     torch.manual_seed(node + 10 * int(os.environ.get("HEMIOLA_RESTARTS", 0)))
     model = Model(width=9 if plan == "another_model" and node == 1 else 8)
     dense = [p for name, p in model.named_parameters() if name not in ("sparse.weight", "frozen")]
@@ -130,7 +131,7 @@ def main(plan):
     average = torch.optim.swa_utils.AveragedModel(model.cnn)
 
     run = hemiola.torch.join(model, [optimizer, sparse_optimizer],
-                             state=[scheduler, scaler, average], check_every=4)
+                             state=[scheduler, scaler, average], check_every=4, seed=1)
     loader = run.loader(Examples(), batch_size=32, micro_batch_size=4,
                         num_workers=0 if plan == "alone" else 1)
 

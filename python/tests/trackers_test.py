@@ -16,7 +16,7 @@ SCRIPT = """
         run.track(name)
     for epoch in run.epochs(int(sys.argv[1])):
         run.barrier()
-        if epoch == 2 and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0":
+        if epoch == 2 and os.environ["HEMIOLA_NODE"] == os.environ["HEMIOLA_RESTARTS"] == "0":
             os.kill(os.getpid(), signal.SIGKILL)
         run.barrier()
         run.log(score=epoch)

@@ -26,7 +26,7 @@ ENDLESS = [*JOB, *STALL_1MS, "train.epochs=20000", EVENTS]
 
 def number_of(node):
     variables = pathlib.Path(f"/proc/{node}/environ").read_text().split("\0")
-    return int(dict(variable.partition("=")[::2] for variable in variables)["RANK"])
+    return int(dict(variable.partition("=")[::2] for variable in variables)["HEMIOLA_NODE"])
 
 
 class Cluster:

@@ -193,7 +193,8 @@ def run(here, command):
 
 
 def process_of(job, rank):
-    return next(pid for pid in children(local_agent_of(job.pid)) if f"RANK={rank}".encode() in
+    variable = f"HEMIOLA_NODE={rank}".encode()
+    return next(pid for pid in children(local_agent_of(job.pid)) if variable in
                 pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"))
 
 
@@ -492,9 +493,10 @@ def test_a_program_that_a_scheduler_starts_without_an_agent_names_the_command(he
 
 
 def test_hemiola_run_starts_any_command_line(hemiola):
-    done = hemiola.run("run", "-n", "2", "sh", "-c", "echo $RANK/$WORLD_SIZE $0 $1", "-n", "train")
+    done = hemiola.run("run", "-n", "2", "sh", "-c", "echo $HEMIOLA_NODE/$HEMIOLA_NODES $0 $1",
+                       "-n", "train")
     assert sorted(done.stdout.splitlines()) == ["0/2 -n train", "1/2 -n train"]
-    done = hemiola.run("run", "-n", "3", "sh", "-c", "[ $RANK = 1 ] && exit 7; sleep 1000")
+    done = hemiola.run("run", "-n", "3", "sh", "-c", "[ $HEMIOLA_NODE = 1 ] && exit 7; sleep 1000")
     assert done.returncode == 7 and "node 1" in done.stderr
     done = hemiola.run("run", "-n", "2", "./none")
     assert done.returncode != 0 and "./none" in done.stderr

@@ -17,7 +17,7 @@ POLL_SECONDS = 0.1
 
 
 def environment_without_ranks():
-    rank_variables = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER)_|(RANK|WORLD_SIZE)$"
+    rank_variables = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER)_|(RANK|WORLD_SIZE|HEMIOLA_NODES)$"
     return {key: text for key, text in os.environ.items() if not re.match(rank_variables, key)}
 
 
