@@ -43,7 +43,7 @@ def main(scheme):
     optimizer = torch.optim.AdamW(model.parameters(), lr=0.02)
     scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, EPOCHS * STEPS)
 
-    run = hemiola.torch.join(model, optimizer, state=[scheduler], scheme=scheme)
+    run = hemiola.torch.join(model, optimizer, state=[scheduler], scheme=scheme, seed=1)
     loader = run.loader(data, batch_size=BATCH)
     for _ in run.epochs(EPOCHS):
         model.train()

@@ -61,7 +61,7 @@ void require_same_way_of_training(const Manifest& manifest, const Declarations& 
 }
 
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
-                                const std::string& path) {
+                                uint64_t own_seed, const std::string& path) {
   const auto stored = checkpoint.program_state();
   const auto& exact = declared.exact_steps();
   const bool is_saved_model = checkpoint.manifest().sequence == 0;
@@ -69,6 +69,12 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
   if (stored && exact &&
       decode_state_note(stored->note).model_digest == declared.digest_of_exact_model()) {
     return;
+  }
+  if (const uint64_t seed = checkpoint.manifest().seed; stored && exact && seed != own_seed) {
+    throw Error(fmt::format("{} was written with the seed {}, but this job has {}; resume with "
+                            "join(seed={}) or the setting job.seed={}, or start a new run",
+                            path, seed, own_seed, seed, seed),
+                ErrorCode::incompatible);
   }
   throw Error(fmt::format("{} was written for another model, optimizer or seed, or other objects "
                           "in state=; resume with the "
@@ -119,7 +125,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
     manifest.epochs.clear();
   }
   CheckpointReader checkpoint(std::move(good), declared.job_data());
-  require_same_kind_of_state(checkpoint, declared, path);
+  require_same_kind_of_state(checkpoint, declared, config.seed, path);
   if (checkpoint.matches_few_rows()) {
     throw Error(
         fmt::format("most of the saved rows of a table do not occur in the new data ({}); train on "

@@ -15,6 +15,7 @@ from ._exact_run import ExactRun
 from ._refusals import (check_model, check_objects, check_optimizers, state_objects,
                         warn_of_missing_schedulers)
 from ._run import Run
+from ._seeds import seed_of_script
 from ._table_steps.run import TableRun
 
 _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every", "sum_on_device")
@@ -28,7 +29,7 @@ def _settings_name_a_scheme(settings: Any) -> bool:
 def join(model: torch.nn.Module,
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer] | None = None,
          state: Iterable[Any] = (), *, scheme: str | None = None, compress: str | None = None,
-         seed: int = 1, **options: Any) -> Run:
+         seed: int | None = None, **options: Any) -> Run:
     """Joins the job that this process was started for, to train `model`.
 
     A process that was started without a launcher forms a job of one node.
@@ -58,7 +59,8 @@ def join(model: torch.nn.Module,
             the gradients to about that many bits. The result depends on this, also in a lone
             process, but still not on the nodes.
         seed: determines the order of the data and the initial rows of embeddings, and seeds the
-            global random generators of PyTorch, NumPy and `random`.
+            global random generators of PyTorch, NumPy and `random`. It must be the same on all
+            nodes. The default is the script's torch.manual_seed(), or else 1.
         **options: those of hemiola.join(), such as folder, resume, settings and on_event. Exact
             steps have three more. `precision` is that of the sum of gradients: "fixed64" gives the
             same bits on any number of nodes, and "float32", which is the default for the warm
@@ -66,6 +68,7 @@ def join(model: torch.nn.Module,
             `check_every` is the number of steps between two comparisons of the nodes' models (32).
             `sum_on_device=False` saves an accelerator 8 bytes per trained parameter, but is slow.
     """
+    seed = seed_of_script() if seed is None else seed
     model = getattr(model, "_orig_mod", model)
     optimizers = (list(optimizer) if isinstance(optimizer, Sequence)
                   else [] if optimizer is None else [optimizer])

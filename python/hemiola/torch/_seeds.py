@@ -16,6 +16,16 @@ import torch
 
 T = TypeVar("T")
 
+# The last seed that the script may not have chosen: PyTorch's own, or one of seed_generators().
+_foreign_seed = torch.initial_seed()
+
+
+def seed_of_script() -> int:
+    """What the script has passed to torch.manual_seed(), or 1 if it has not called that."""
+    seed = torch.initial_seed()
+    # It may have done so before this module was imported. Random seeds have about 64 bits.
+    return 1 if seed == _foreign_seed and seed >= 2**32 else seed
+
 
 def derive_key(*position: int | str | bytes | range) -> bytes:
     """Returns the key for a position such as (key of the pass, "compute", step, micro-batch)."""
@@ -24,7 +34,9 @@ def derive_key(*position: int | str | bytes | range) -> bytes:
 
 def seed_generators(key: bytes) -> None:
     """Seeds the global generators, each differently, because they use the same algorithm."""
+    global _foreign_seed
     for_torch, for_random, for_numpy = struct.unpack("<QQI", key)
+    _foreign_seed = for_torch
     # torch.manual_seed() would also record a stack trace for each unused type of device.
     torch.default_generator.manual_seed(for_torch)
     _seed_accelerator(for_torch)
