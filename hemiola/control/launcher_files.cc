@@ -116,6 +116,7 @@ bool LauncherFiles::save(const SavedAttempt& attempt) try {
 
 void LauncherFiles::close(bool is_finished) {
   std::error_code ignored;
+  std::filesystem::remove(pack_file(), ignored);
   std::filesystem::remove_all(is_finished ? folder_ : folder_ + "/attempt", ignored);
 }
 

@@ -33,6 +33,7 @@ class LauncherFiles {
   // makes if necessary. Throws Error if nodes may still be running with another.
   std::string choose_token(const std::string& given) const;
   std::string token_file() const { return folder_ + "/token"; }
+  std::string pack_file() const { return folder_ + "/pack"; }  // see Listing
 
   // The machines that stay out of this run, by name. The user may edit the file at any time.
   std::string faulty_file() const { return folder_ + "/faulty"; }

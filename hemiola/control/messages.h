@@ -12,6 +12,7 @@
 
 #include "hemiola/control/process_state.h"
 #include "hemiola/core/membership.h"
+#include "hemiola/events.h"
 #include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola::fleet {
@@ -22,6 +23,38 @@ inline constexpr const char* kLauncherName = "launcher";  // see net::Connector
 
 // The bridge's first bytes (launcher/hosts.h), which a login script's may precede.
 inline constexpr std::string_view kBridgeGreeting = "\x01hemiola bridge\n";
+
+// Under --share the launcher has a *pack*: the files of its working folder one after the other,
+// followed by their Listing. An agent fetches parts of it, so it never names a file there.
+struct Listing {
+  static constexpr uint64_t kMaxBytes = 500'000'000, kMaxFiles = 50'000;
+  struct File {
+    std::string path;
+    uint64_t bytes = 0, hash = 0;
+    bool is_executable = false;
+    auto fields() { return std::tie(path, bytes, hash, is_executable); }
+  };
+  std::vector<File> files;
+  auto fields() { return std::tie(files); }
+};
+
+struct PackRange {
+  uint64_t offset = 0, bytes = 0;
+  auto fields() { return std::tie(offset, bytes); }
+};
+
+// The launcher answers with Chunks, none of which belongs to two ranges.
+struct Fetch {
+  std::vector<PackRange> ranges;
+  auto fields() { return std::tie(ranges); }
+};
+
+struct SharedJob {
+  std::vector<std::string> command;
+  PackRange listing;
+  uint64_t hash = 0;  // of the listing
+  auto fields() { return std::tie(command, listing, hash); }
+};
 
 // The launcher's first message on a channel.
 struct Welcome {
@@ -37,10 +70,11 @@ struct Welcome {
   // For a machine that is to become the launcher. The port is 0 if none can.
   uint16_t port = 0;
   std::vector<std::string> job_words;
+  std::optional<SharedJob> shared;
   auto fields() {
     return std::tie(run_id, run_folder, working_directory, mark, seat, patience.ns, needs_command,
                     hash_of_arguments, job_name, scheduler_job, is_new_run, uses_tcp, port,
-                    job_words);
+                    job_words, shared);
   }
 };
 
@@ -94,6 +128,11 @@ struct Orders {
 // The address of a machine's nodes in the membership.
 std::string address_of_nodes(const std::string& name, MachineId machine);
 
+// The user has asked the machine to leave, which it does as after a signal.
+struct Departure {
+  auto fields() { return std::tie(); }
+};
+
 // The agent is to exit.
 struct Dismissal {
   int exit_code = 0;
@@ -107,6 +146,20 @@ struct Proposal {
   Generation after;
   Membership membership;
   auto fields() { return std::tie(attempt, after.value, membership); }
+};
+
+// What the leader tells the launcher for the status and the progress bar, as NodeReport::progress.
+struct JobProgress {
+  struct Machine {
+    uint64_t id = 0;  // FailureDomain::machine
+    double share = 0, bytes_per_second = 0;
+    std::string verdict;
+    auto fields() { return std::tie(id, share, bytes_per_second, verdict); }
+  };
+  LiveState live;
+  bool wants_bar = false;
+  std::vector<Machine> machines;
+  auto fields() { return std::tie(live, wants_bar, machines); }
 };
 
 // What the nodes have written. Events are whole lines.
@@ -203,8 +256,9 @@ struct HostSetup {
   auto fields() { return std::tie(token, key, name, listen, slots, is_launchers); }
 };
 
-using Message = std::variant<Welcome, Status, Orders, Dismissal, Proposal, Printed, LinkRequest,
-                             Segment, Offer, Chunk, Answer, SavedAttempt, HostSetup>;
+using Message =
+    std::variant<Welcome, Status, Orders, Dismissal, Proposal, Printed, LinkRequest, Segment, Offer,
+                 Chunk, Answer, SavedAttempt, HostSetup, Listing, Fetch, Departure, JobProgress>;
 
 Bytes encode_message(Message message);
 std::optional<Message> decode_message(const Bytes& bytes);

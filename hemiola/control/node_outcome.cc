@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-constexpr char kOutcomeMessage = 'r', kStandbyMessage = 's';
+constexpr char kOutcomeMessage = 'r', kStandbyMessage = 's', kProgressMessage = 'p';
 constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
 // Less than a socket's buffer, so that reporting never blocks.
 constexpr size_t kMaxReasonBytes = 1 << 15;
@@ -41,6 +41,10 @@ std::string encode_standby(const std::string& reason) {
   return encode(kStandbyMessage, {.reason = reason});
 }
 
+std::string encode_progress(const std::string& progress) {
+  return encode(kProgressMessage, {.reason = progress});
+}
+
 void NodeReports::append(std::string_view bytes) {
   unparsed_ += bytes;
   size_t parsed = 0;
@@ -54,7 +58,7 @@ void NodeReports::append(std::string_view bytes) {
 
 size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
-  if (kind != kOutcomeMessage && kind != kStandbyMessage) {
+  if (kind != kOutcomeMessage && kind != kStandbyMessage && kind != kProgressMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
     if (kind == kAdvancedMessage) report_.advanced = true;
     if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
@@ -66,8 +70,8 @@ size_t NodeReports::parse_message(std::string_view bytes) {
   std::memcpy(&size, &bytes[header - sizeof size], sizeof size);
   if (bytes.size() - header < size) return 0;
   const std::string content(bytes.substr(header, size));
-  if (kind == kStandbyMessage) {
-    report_.standby = content;
+  if (kind != kOutcomeMessage) {
+    (kind == kStandbyMessage ? report_.standby : report_.progress) = content;
     return header + size;
   }
   const ErrorCode code = std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode);

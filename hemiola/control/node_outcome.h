@@ -5,6 +5,7 @@
 //   'a'                          it has advanced the job for the first time
 //   'f'                          the job has ended on this node, which is writing its results
 //   's' status code size reason  its machine waits as a standby; only `reason` counts
+//   'p' status code size reason  likewise, with an encoded fleet::JobProgress as `reason`
 //   'r' status code size reason  its NodeOutcome; `status` and `code` take one byte each
 //
 // `size` is the length of the rest, in four bytes.
@@ -55,6 +56,7 @@ struct NodeReport {
   bool finishing = false;                   // an outcome implies it
   std::optional<NodeOutcome> outcome = {};  // only the first counts
   std::string standby = {};                 // the latest reason for which it waits
+  std::string progress = {};                // the latest, if it is the leader
   LastWork last_work = {};                  // its agent adds this after its end
 };
 
@@ -63,6 +65,7 @@ NodeOutcome node_outcome(const std::exception& error);
 
 std::string encode_outcome(const NodeOutcome& outcome);
 std::string encode_standby(const std::string& reason);
+std::string encode_progress(const std::string& progress);
 
 // Reads a node's messages, which may arrive in arbitrary fragments.
 class NodeReports {

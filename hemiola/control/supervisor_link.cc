@@ -1,6 +1,7 @@
 #include "hemiola/control/supervisor_link.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -95,6 +96,12 @@ void SupervisorLink::report(const std::exception& error) {
 void SupervisorLink::report_standby(const std::string& reason) {
   const std::string message = encode_standby(reason);
   send_on_control(fd_, message.data(), message.size());
+}
+
+void SupervisorLink::report_progress(const std::string& progress) {
+  const std::string message = encode_progress(progress);
+  if (pollfd room{fd_, POLLOUT, 0}; ::poll(&room, 1, 0) > 0)
+    send_on_control(fd_, message.data(), message.size());
 }
 
 void SupervisorLink::report_advance() { send_on_control(fd_, &kAdvancedMessage, 1); }

@@ -36,6 +36,8 @@ class SupervisorLink {
   // These are no outcomes, and may be called often and in any thread.
   void report_advance();
   void report_standby(const std::string& reason);
+  // It is dropped if the agent has fallen behind.
+  void report_progress(const std::string& progress);
 
  private:
   bool has_joined_ = false;  // of_this_process() has returned this object

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "hemiola/control/this_process.h"
@@ -61,6 +62,16 @@ bool is_reserved(const std::string& name) {
   return first.starts_with('.') || first == "checkpoints" || first == "model" || first == "lock" ||
          first == "launcher" || first == "job.toml" || first == "checkpoint-host" ||
          first == "report.html";
+}
+
+std::string as_file_name(std::string text) {
+  text.resize(std::clamp<size_t>(text.size(), 1, 100));
+  const auto is_odd = [](unsigned char c) {
+    return !std::isalnum(c) && c != '-' && c != '.' && c != '@';
+  };
+  std::ranges::replace_if(text, is_odd, '_');
+  if (text[0] == '.' || text[0] == '-') text[0] = '_';
+  return text;
 }
 
 uint64_t file_version(const std::string& path) {

@@ -23,6 +23,9 @@ inline constexpr const char* kInputsFolder = ".inputs";
 // Whether a program's file may not have this path in the run's folder.
 bool is_reserved(const std::string& name);
 
+// A harmless name for a file, made of a peer's text.
+std::string as_file_name(std::string text);
+
 // Changes whenever the file does, and is the same on machines that share it. 0 if there is none.
 uint64_t file_version(const std::string& path);
 

@@ -27,9 +27,9 @@ uint64_t hash_of_arguments(const std::vector<std::string>& command);
 // Whether the command runs a Python script, directly or through a tool such as `uv run`.
 bool runs_python(const std::vector<std::string>& command);
 
-// Rounding in PyTorch and NumPy depends on the number of threads, so all Python processes get the
-// supervisor's value of this variable, or else 1. Dividing the cores among the nodes would make the
-// results depend on the number of nodes and on the machines.
+// Rounding in PyTorch and NumPy depends on the number of threads, so Python processes get their
+// agent's value of this variable, or else the supervisor's, or else 1. Dividing the cores among the
+// nodes would make the results depend on the number of nodes and on the machines.
 inline constexpr const char* kThreadCountVariable = "OMP_NUM_THREADS";
 
 }  // namespace hemiola

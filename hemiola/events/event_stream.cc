@@ -75,21 +75,27 @@ EventListener json_lines_listener(const std::string& path) {
 EventStream::EventStream(const Output& output, EventListener listener)
     : lowest_level_(output.verbose ? Level::debug : Level::warning),
       follows_progress_((output.terminal && !output.quiet) || !output.events_file.empty() ||
-                        listener != nullptr) {
-  // The file comes first, so that an event is in it when its line appears on the terminal.
-  if (!output.events_file.empty()) listeners_.push_back(json_lines_listener(output.events_file));
-  listeners_.push_back(terminal_listener(output));
-  if (listener) listeners_.push_back(std::move(listener));
-}
+                        listener != nullptr),
+      file_(output.events_file.empty() ? nullptr : json_lines_listener(output.events_file)),
+      terminal_(terminal_listener(output)),
+      listener_(std::move(listener)) {}
 
 void EventStream::emit(const RunEvent& event) {
   const auto* message = std::get_if<LogMessage>(&event);
   if (message && message->level < lowest_level_) return;
-  if (std::holds_alternative<Progress>(event)) {
+  const bool is_progress = std::holds_alternative<Progress>(event);
+  if (is_progress)
     next_progress_ns_.store(steady_nanoseconds() + kProgressIntervalNs, std::memory_order_relaxed);
-  }
   const std::lock_guard lock(mutex_);
-  for (const EventListener& listener : listeners_) listener(event);
+  // The file comes first, so that an event is in it when its line appears on the terminal.
+  if (file_) file_(event);
+  if (!is_progress || shows_progress_bar_) terminal_(event);
+  if (listener_) listener_(event);
+}
+
+void EventStream::erase_progress_bar() {
+  const std::lock_guard lock(mutex_);
+  terminal_(ActivityEnded{});
 }
 
 void EventStream::log(Level level, std::string_view line) {

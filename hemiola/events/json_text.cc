@@ -100,7 +100,10 @@ Json::Object event_json(const Progress& e) {
           {"samples_per_second", s.samples_per_second},
           {"nodes", s.nodes},
           {"staleness", s.staleness},
-          {"seconds_left", s.seconds_left}};
+          {"seconds_left", s.seconds_left},
+          {"step", s.step},
+          {"steps", s.steps},
+          {"step_seconds", s.step_seconds}};
 }
 
 Json::Object event_json(const EpochFinished& e) {

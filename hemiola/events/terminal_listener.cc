@@ -3,7 +3,6 @@
 
 #include <fmt/core.h>
 #include <pthread.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -22,8 +21,6 @@
 
 namespace hemiola {
 namespace {
-
-constexpr std::string_view kEraseLine = "\r\x1b[K";
 
 // The kernel counts the bytes that a process reads and writes, so no reader or writer has to report
 // its progress.
@@ -89,7 +86,10 @@ class TerminalPrinter {
     print(fmt::format("every node spends at least {:.0f} % of its time communicating; {}\n",
                       100 * event.share, event.advice));
   }
-  void operator()(const ActivityEnded&) { ticker_.reset(); }
+  void operator()(const ActivityEnded&) {
+    ticker_.reset();
+    show_status("");
+  }
 
   void operator()(const Progress& event) {
     if (shows_status()) show_status(live_line(event.state));
@@ -156,9 +156,7 @@ class TerminalPrinter {
   void show_status(const std::string& line) {
     const std::lock_guard lock(mutex_);
     if (line.empty()) return erase_status();
-    winsize size{};  // read each time, because people resize windows
-    ::ioctl(::fileno(text_file_), TIOCGWINSZ, &size);
-    write(text_file_, "\r" + fitted(line, size.ws_col > 0 ? size.ws_col : 80) + "\x1b[K");
+    write(text_file_, redrawn(line, ::fileno(text_file_)));
     status_shown_ = true;
   }
 

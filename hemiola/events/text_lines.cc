@@ -1,6 +1,7 @@
 #include "hemiola/events/text_lines.h"
 
 #include <fmt/core.h>
+#include <sys/ioctl.h>
 
 #include <algorithm>
 
@@ -108,14 +109,25 @@ std::string early_lines(const Summary& s) {
 
 }  // namespace
 
+std::string position_text(const LiveState& s) {
+  if (s.step == 0)
+    return epoch_text(s.epoch, s.epochs) + fmt::format(" {:3.0f} %", 100 * s.epoch_share);
+  const std::string epoch = s.epochs == 1 ? "" : epoch_text(s.epoch, s.epochs) + "  ";
+  return epoch + fmt::format("step {}", s.step) + (s.steps ? fmt::format(" of {}", s.steps) : "");
+}
+
 std::string live_line(const LiveState& s) {
-  std::string text = epoch_text(s.epoch, s.epochs) + fmt::format(" {:3.0f} %", 100 * s.epoch_share);
+  constexpr size_t kBarWidth = 16;
+  std::string text = position_text(s);
+  if (s.step > 0 && s.steps >= s.step) {
+    const auto done = static_cast<size_t>(1.0 * kBarWidth * s.step / s.steps);
+    text = fmt::format("[{:<{}}] {}", std::string(done, '#'), kBarWidth, text);
+  }
   if (s.loss != 0) text += fmt::format("  loss {:.5g}", s.loss);
-  text += "  " + human_count(s.samples_per_second) + " samples/s";
   if (s.seconds_left > 0) text += "  " + human_seconds(s.seconds_left) + " left";
+  text += "  " + human_count(s.samples_per_second) + " samples/s";
   text += fmt::format("  {} node{}", s.nodes, s.nodes == 1 ? "" : "s");
-  text += fmt::format("  staleness {:.2g}", s.staleness);
-  return text;
+  return s.step > 0 ? text : text + fmt::format("  staleness {:.2g}", s.staleness);
 }
 
 std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds) {
@@ -135,6 +147,12 @@ std::string fitted(std::string line, size_t columns) {
     line.resize(part == line.npos ? line.size() - 1 : part);
   }
   return line;
+}
+
+std::string redrawn(const std::string& line, int fd) {
+  winsize size{};  // read each time, because people resize windows
+  ::ioctl(fd, TIOCGWINSZ, &size);
+  return "\r" + fitted(line, size.ws_col > 0 ? size.ws_col : 80) + "\x1b[K";
 }
 
 std::string metrics_text(const std::vector<Metric>& metrics) {

@@ -12,7 +12,10 @@ TEST(TextLines, An_epoch_is_one_line) {
 
 TEST(TextLines, The_live_line_shows_the_progress_of_the_run) {
   EXPECT_EQ(live_line({2, 10, 0.5, 0.3, 1.5e6, 4, 0.4, 12}),
-            "epoch 2/10  50 %  loss 0.3  1.5 M samples/s  12 s left  4 nodes  staleness 0.4");
+            "epoch 2/10  50 %  loss 0.3  12 s left  1.5 M samples/s  4 nodes  staleness 0.4");
+  EXPECT_EQ(live_line({1, 1, 0.25, 0.3, 20, 1, 0, 12, 10, 40}),
+            "[####            ] step 10 of 40  loss 0.3  12 s left  20 samples/s  1 node");
+  EXPECT_EQ(live_line({.epoch = 3, .step = 10}), "epoch 3  step 10  0 samples/s  1 node");
 }
 
 TEST(TextLines, The_activity_line_shows_a_percentage_only_if_the_size_is_known) {

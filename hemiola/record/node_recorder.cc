@@ -32,6 +32,7 @@ void NodeRecorder::observe(const RunEvent& event) {
   };
   if (const auto* progress = std::get_if<Progress>(&event)) {
     if (progress->state.loss != 0) note({"running_loss", progress->state.loss});
+    if (progress->state.step > 0) note({kStepsDone, static_cast<double>(progress->state.step)});
   } else if (const auto* epoch = std::get_if<EpochFinished>(&event)) {
     if (epoch->record.loss != 0) note({"loss", epoch->record.loss});
     std::ranges::for_each(epoch->record.metrics, note);

@@ -277,8 +277,10 @@ void Run::fail(const std::exception& error) {
 void Run::log(const std::vector<Metric>& metrics) { worker_.epochs.log(metrics); }
 void Run::plot(const std::vector<Metric>& metrics) {
   worker_.slot.try_once([&](runtime::WorkerGeneration& generation) {
-    runtime::RunReport* report = generation.report();
-    if (report && !worker_.position.target()) report->plot(metrics);
+    if (worker_.position.target()) return;
+    if (runtime::RunReport* report = generation.report()) return report->plot(metrics);
+    if (generation.is_writer() && generation.node.recorder)
+      generation.node.recorder->observe(MetricsPlotted{metrics});
   });
 }
 std::span<const EpochRecord> Run::history() const { return worker_.records.all(); }
@@ -297,6 +299,10 @@ int Run::planned_workers() {
 bool Run::is_leader() {
   return worker_.query_generation([](auto& generation) { return generation.is_leader(); });
 }
+bool Run::is_writer() {
+  return worker_.query_generation([](auto& generation) { return generation.is_writer(); });
+}
+void Run::copy_model_at_break(bool copies) { worker_.boundaries.copies_model_at_break = copies; }
 bool Run::has_state() {
   worker_.slot.start();
   return !worker_.position.target();

@@ -129,6 +129,8 @@ bool Worker::try_action(const std::function<void()>& action, DiskWait& wait) {
   if (!disk_error) return true;
   slot.try_once([&](WorkerGeneration& generation) {
     if (wait.is_over(generation)) throw *disk_error;
+    if (!generation.is_leader() && !wait.has_begun())  // the leader's pause says so itself
+      setup.events->log(Level::warning, fmt::format("{}; waiting for space", disk_error->what()));
     wait.pause(generation, disk_error->what());
   });
   return false;
@@ -142,8 +144,8 @@ void Worker::once(const std::function<void()>& action) {
     meter.work.set_in_collective(true);
     model.stamps.begin_block(0);
     bool has_run = false;
-    if (query_generation([](WorkerGeneration& generation) { return generation.is_leader(); })) {
-      // A stop spares a node that saves. Otherwise a long action would cost one leader after
+    if (query_generation([](WorkerGeneration& generation) { return generation.is_writer(); })) {
+      // A stop spares a node that saves. Otherwise a long action would cost one writer after
       // another.
       std::optional<MeteredWorker::Scope> saving;
       if (is_retry) saving.emplace(meter, record::Activity::saving);

@@ -160,6 +160,7 @@ RunFolder::~RunFolder() {
       if (!preexisting_.contains(name)) fs::remove(path_ + name, ignored);
     }
     if (was_made_here(fleet_folder_in(path_))) fs::remove_all(fleet_folder_in(path_), ignored);
+    fs::remove_all(logs_folder_in(path_), ignored);
     remove_job_of_run(path_);
     remove_record_and_report(path_);
     fs::remove(lock_in(path_), ignored);
@@ -292,10 +293,13 @@ void RunFolder::remove(const std::string& folder) {
     if (error) throw Error("cannot delete " + file + ": " + error.message());
   }
   fs::remove_all(fleet_folder_in(folder), error);
-  for (const char* name : {"/model", "/export"}) fs::remove(folder + name, error);  // if empty
+  for (const char* name : {"/model", "/export", "/.logs"})
+    fs::remove(folder + name, error);  // if empty
 }
 
 std::string fleet_folder_in(const std::string& folder) { return folder + "/.fleet"; }
+
+std::string logs_folder_in(const std::string& folder) { return folder + "/.logs"; }
 
 bool has_open_attempt(const std::string& folder) {
   return was_made_here(fleet_folder_in(folder)) && is_there(fleet_folder_in(folder) + "/attempt");

@@ -55,6 +55,9 @@ struct LiveState {
   // The mean staleness of reads, in steps.
   double staleness = 0;
   double seconds_left = 0;  // an estimate; 0 if unknown
+  // Under exact or local steps: those of the whole job that are done and planned (0: unknown).
+  uint64_t step = 0, steps = 0;
+  double step_seconds = 0;  // their mean since the nodes last changed
 };
 
 // Training begins.
@@ -243,12 +246,18 @@ class EventStream {
   // needs this, because it is made partly from Progress events.
   void follow_progress() { follows_progress_ = true; }
 
+  // A program that has a progress bar of its own turns Hemiola's off.
+  void show_progress_bar(bool shows) { shows_progress_bar_ = shows; }
+  bool shows_progress_bar() const { return shows_progress_bar_; }
+  // Until the next Progress event, so that the program can print.
+  void erase_progress_bar();
+
  private:
   const Level lowest_level_;
-  std::atomic<bool> follows_progress_;
+  std::atomic<bool> follows_progress_, shows_progress_bar_ = true;
   std::atomic<int64_t> next_progress_ns_{0};  // on the steady clock
   std::recursive_mutex mutex_;                // recursive, so that a listener may emit
-  std::vector<EventListener> listeners_;
+  EventListener file_, terminal_, listener_;
 };
 
 // Emits ActivityStarted now, and ActivityEnded when it is destroyed.

@@ -191,7 +191,7 @@ class Run {
   // Those of a failed worker are not given to another. An export by these keys can thus miss rows,
   // unlike the model that finish() saves.
   std::vector<int64_t> owned_keys(const Table& table);
-  // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
+  // The writer runs `action` while the others wait. If its node fails, another worker repeats it.
   // It is also repeated, for up to cluster.patience_s, while it throws ErrorCode::disk_full.
   void once(const std::function<void()>& action);
   // Asks for a checkpoint before the next epoch, step or block, in addition to the periodic ones.
@@ -216,7 +216,7 @@ class Run {
   // program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
   // Adds points only to the learning curves in the run's report. Any worker may call it at any
-  // time, but its values are plotted only if is_leader().
+  // time, but its values are plotted only if is_leader() or is_writer().
   void plot(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;
@@ -239,8 +239,14 @@ class Run {
   int planned_workers();
   // Whether this is the first worker of the current leader. That can change after a failure.
   bool is_leader();
+  // Whether this worker runs once(): one on the launcher's machine if the job has any there now, so
+  // that files end up where the job was started, and otherwise the leader.
+  bool is_writer();
   // For adapters of frameworks: false while a new process is on its way to the job's position.
   bool has_state();
+  // For adapters: a `break` copies a model of exact steps, whose checkpoint waits for the next
+  // call. That can be turned off if the call follows at once.
+  void copy_model_at_break(bool copies);
   // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
   double now();
   // In simulate(), charges virtual seconds in addition to Simulation::ns_per_example. In a real run

@@ -13,12 +13,6 @@ namespace {
 
 using Cause = Verdict::Cause;
 
-std::string rate_text(double bytes_per_second) {
-  const double megabits = bytes_per_second / 125e3;
-  if (megabits >= 995) return fmt::format("{:.1f} Gbit/s", megabits / 1000);
-  return fmt::format("{:.{}f} Mbit/s", megabits, megabits < 10 ? 1 : 0);
-}
-
 const char* unit_of(const StepWork& work) {
   return work.kind == StepWork::Kind::pass ? "a pass over the data" : "a step";
 }
@@ -58,15 +52,15 @@ std::string bottleneck_of(const Fleet& fleet, size_t m, const Verdict& verdict) 
     // A probe gets nothing through a link that the steps keep full.
     const double sent =
         fleet.work.bytes * static_cast<double>(count - 1) / static_cast<double>(count);
-    return rate_text(std::max(rate_of(m), sent / verdict.step_with));
+    return human_bandwidth(std::max(rate_of(m), sent / verdict.step_with));
   }
   // Each newcomer adds to the traffic of the members.
   size_t slowest = m;
   for (size_t other = 1; other < count; ++other) {
     if (fleet.machines[other].link && 2 * rate_of(other) < rate_of(slowest)) slowest = other;
   }
-  return slowest == m ? rate_text(rate_of(m))
-                      : fmt::format("the {} of {}", rate_text(rate_of(slowest)),
+  return slowest == m ? human_bandwidth(rate_of(m))
+                      : fmt::format("the {} of {}", human_bandwidth(rate_of(slowest)),
                                     fleet.machines[slowest].name);
 }
 
@@ -106,7 +100,8 @@ std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
     default:
       return fleet.work.kind == StepWork::Kind::pass
                  ? fmt::format("{}; its link has {} and a round trip of {}", steps,
-                               rate_text(link.bytes_per_second), human_seconds(link.round_trip))
+                               human_bandwidth(link.bytes_per_second),
+                               human_seconds(link.round_trip))
                  : steps + "; a larger batch would give it more to do";
   }
 }

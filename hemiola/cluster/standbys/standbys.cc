@@ -116,6 +116,7 @@ void Standbys::on_link_measured(NodeId from, const LinkMeasured& measured, Insta
   Record& record = records_[probe.machine];
   (probe.is_from_second ? record.machine.link_to_second : record.machine.link) =
       Link{measured.round_trip, measured.bytes_per_second};
+  if (!probe.is_from_second) record.last_bandwidth = measured.bytes_per_second;
   if (record.machine.role == Role::standby)
     record.review_at = std::max(record.review_at, review_after(record.dismissals, 0, now));
 }
@@ -284,6 +285,8 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
     const Outcome outcome = standing.verdict.outcome;
     if (outcome == Outcome::undecided && (record.machine.role == Role::standby || !pace)) continue;
     standing.machine = record.machine.name;
+    standing.id = ids[m];
+    standing.bytes_per_second = record.last_bandwidth;
     if (pace) standing.share = outcome == Outcome::waits ? 0 : share_of(record.machine, pace->work);
     changes.standings.push_back(standing);
     standing.is_news = false;

@@ -29,7 +29,9 @@ struct Standing {
   Verdict verdict;
   double share = 0;  // of the latest micro-batches
   std::string text = {};
-  bool is_news = false;  // `text` has not been announced yet
+  bool is_news = false;         // `text` has not been announced yet
+  uint64_t id = 0;              // FailureDomain::machine
+  double bytes_per_second = 0;  // of its link, when that was last measured
 };
 
 class Standbys {
@@ -69,6 +71,7 @@ class Standbys {
     std::optional<Instant> reversed_since = {};  // the verdict has contradicted `standing`
     Instant admitted_at = {}, review_at = {};
     double steps_at_admission = 0;
+    double last_bandwidth = 0;  // for the user, also after `machine.link` was forgotten
     uint32_t dismissals = 0;
   };
   struct Probe {

@@ -20,6 +20,12 @@ std::string human_bytes(uint64_t bytes) {
   return count + (count.find(' ') == count.npos ? " B" : "B");
 }
 
+std::string human_bandwidth(double bytes_per_second) {
+  const double megabits = bytes_per_second / 125e3;
+  if (megabits >= 995) return fmt::format("{:.1f} Gbit/s", megabits / 1000);
+  return fmt::format("{:.{}f} Mbit/s", megabits, megabits < 10 ? 1 : 0);
+}
+
 std::string human_seconds(double seconds) {
   if (!std::isfinite(seconds) || seconds < 0) return "?";
   if (seconds < 1e-3) return fmt::format("{:.0f} us", seconds * 1e6);

@@ -223,8 +223,7 @@ void ResultWriter::conclude(WorkerGeneration& generation, Concluded how, bool at
   if (lacks_nodes) return;
   // The node's record reaches the leader before the sums in publish_summary() do.
   record::SendRecord send_record;
-  if (generation.node.is_recorded && generation.is_first_of_node())
-    generation.port.call(send_record);
+  if (generation.node.recorder && generation.is_first_of_node()) generation.port.call(send_record);
   publish_summary(generation, how);
 }
 

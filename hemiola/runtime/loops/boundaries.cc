@@ -218,7 +218,7 @@ void Boundaries::leave_loop(std::function<void()> on_settled) noexcept {
   try {
     model_.set_replicas_aside();
     operations_.set_model_aside();
-    if (writes_checkpoints_ && program_.exists()) program_.set_aside();
+    if (writes_checkpoints_ && program_.exists() && copies_model_at_break) program_.set_aside();
   } catch (const std::exception&) {
     break_->failure = std::current_exception();
   }

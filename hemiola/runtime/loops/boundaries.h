@@ -66,6 +66,7 @@ class Boundaries {
   // from an exception before. The model is set aside until then. `on_settled` precedes the
   // checkpoint.
   void leave_loop(std::function<void()> on_settled = {}) noexcept;
+  bool copies_model_at_break = true;
   void settle();
   bool is_break() const;  // false if a loop that is left now is known to end with a failure
   // For a loop in an epoch, or one that has not trained.

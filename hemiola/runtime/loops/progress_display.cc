@@ -56,7 +56,8 @@ void ProgressDisplay::after_step_in_block(WorkerGeneration& generation, size_t e
 }
 
 void ProgressDisplay::after_step(WorkerGeneration& generation, const Position::InnerLoop& loop,
-                                 const steps::StepOutcome& outcome, uint32_t in_all_shares) {
+                                 uint64_t steps_done, const steps::StepOutcome& outcome,
+                                 uint32_t in_all_shares) {
   // In a local step only this node's share of the examples is known, so the total is extrapolated.
   const uint64_t in_step = in_all_shares > 0 && outcome.micro_batches > 0
                                ? outcome.totals.examples * in_all_shares / outcome.micro_batches
@@ -69,13 +70,15 @@ void ProgressDisplay::after_step(WorkerGeneration& generation, const Position::I
                  .epochs = position_.epoch() ? planned_epochs() : 1,
                  .epoch_share = static_cast<double>(loop.step) / loop.count,
                  .loss = outcome.totals.values.empty() ? 0 : outcome.totals.values[0],
-                 .nodes = generation.place().nodes};
+                 .nodes = generation.place().nodes,
+                 .step = steps_done};
+  if (live.epochs > 0 && loop.count < UINT32_MAX)  // the largest count stands for an unknown one
+    live.steps = steps_done + uint64_t{live.epochs - live.epoch + 1} * loop.count - loop.step;
   if (const double seconds = generation.seconds_since_begin(); seconds > 0 && examples > 0) {
     live.samples_per_second = static_cast<double>(examples) / seconds;
-    const double steps_left = (live.epochs - live.epoch + 1 - live.epoch_share) * loop.count;
-    if (live.epochs > 0 && loop.count < UINT32_MAX)  // the largest count stands for an unknown one
-      live.seconds_left =
-          steps_left * static_cast<double>(examples_in_step_) / live.samples_per_second;
+    live.step_seconds = static_cast<double>(examples_in_step_) / live.samples_per_second;
+    if (live.steps > 0)
+      live.seconds_left = static_cast<double>(live.steps - live.step) * live.step_seconds;
   }
   report->progress(live);
 }

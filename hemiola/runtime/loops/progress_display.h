@@ -23,7 +23,7 @@ class ProgressDisplay {
   void after_block(double examples, double loss) { own_examples_ += examples, own_loss_ += loss; }
   // `in_all_shares` counts the micro-batches of a local step, and is 0 for an exact one.
   void after_step(WorkerGeneration& generation, const Position::InnerLoop& loop,
-                  const steps::StepOutcome& outcome, uint32_t in_all_shares);
+                  uint64_t steps_done, const steps::StepOutcome& outcome, uint32_t in_all_shares);
 
   void record_block_cost(double ns_per_example);
   double median_block_cost();

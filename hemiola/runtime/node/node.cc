@@ -175,7 +175,7 @@ uint32_t Node::nodes_for_tables() {
 
 void Node::publish(const std::vector<standbys::Standing>& standings) {
   std::vector<record::MachineFacts> facts;
-  for (const auto& [machine, verdict, share, text, is_news] : standings) {
+  for (const auto& [machine, verdict, share, text, is_news, id, bandwidth] : standings) {
     const bool takes_part = verdict.outcome != standbys::Verdict::Outcome::waits;
     const bool has_problem = verdict.cause != standbys::Verdict::Cause::none;
     facts.push_back({machine, takes_part, share, verdict.step_with, verdict.step_without,
@@ -185,6 +185,7 @@ void Node::publish(const std::vector<standbys::Standing>& standings) {
                                       verdict.step_with, verdict.step_without, text});
   }
   if (recorder_) recorder_->set_machines(std::move(facts));
+  if (driver_.on_standings) driver_.on_standings(standings);
 }
 
 void Node::prepare_saving_alone(const JobOver& over) {
@@ -332,7 +333,10 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
       .seed = mix(config_.seed, 0x57a11),
       .throws_at = faults.throwing_node == self_.value ? faults.throwing_step : 0};
   generation.counters = driver_.counters;
-  generation.is_recorded = recorder_.has_value();
+  generation.recorder = recorder();
+  const auto launchers = std::ranges::find(membership.members, true, &Member::is_launchers);
+  generation.has_writer =
+      (launchers == membership.members.end() ? membership.members[0] : *launchers).node == self_;
   generation.memory = memory_ ? &*memory_ : nullptr;
   if (generation.exact_rows) set_memory_of(*generation.exact_rows, membership);
   generation.checkpoints = checkpoints_.get();

@@ -43,6 +43,7 @@ class Node {
     // Set if the run is recorded. Node adds its id and its number of workers.
     std::optional<record::NodeRecorder::Options> recording = {};
     std::function<double()> unix_time = {};  // in seconds; not needed in a simulation
+    std::function<void(const std::vector<standbys::Standing>&)> on_standings = {};
   };
 
   struct Attachment {

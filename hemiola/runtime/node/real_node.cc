@@ -116,7 +116,8 @@ Node::Driver RealNode::driver_for_node() {
   return {.ready = [this](const std::exception* error) { on_ready(error); },
           .counters = counters,
           .recording = recording,
-          .unix_time = unix_time};
+          .unix_time = unix_time,
+          .on_standings = [this](const auto& standings) { progress_.on_standings(standings); }};
 }
 
 void RealNode::read_startup_message(const Config& config) {
@@ -130,6 +131,11 @@ void RealNode::read_startup_message(const Config& config) {
   output.terminal = startup.flags.terminal && (config.frontend || output.terminal);
   output.colour = startup.flags.colour;
   if (!startup.flags.events_file.empty()) output.events_file = startup.flags.events_file;
+  merged.listener = [this, listener = config.listener](const RunEvent& event) {
+    if (const auto* progress = std::get_if<Progress>(&event))
+      progress_.on_progress(*supervisor_, progress->state, setup_.events->shows_progress_bar());
+    if (listener) listener(event);
+  };
   setup_ = setup_of(merged, startup.settings);
   setup_.flags = startup.flags;
   place_ = startup.place;

@@ -17,12 +17,12 @@
 #include "hemiola/control/this_process.h"
 #include "hemiola/run.h"
 #include "hemiola/runtime/node/node.h"
+#include "hemiola/runtime/node/progress_reporter.h"
 #include "hemiola/runtime/node/run_offer.h"
 
 namespace hemiola {
 class MembershipStore;
 class NodeFileExchange;
-class SupervisorLink;
 namespace net {
 class LeaveRequests;
 class Node;
@@ -72,6 +72,7 @@ class RealNode {
   // In seconds.
   const double cpu_before_;
   SupervisorLink* supervisor_ = nullptr;  // null unless the supervisor has started this process
+  ProgressReporter progress_;
   NodeSetup setup_;
   NodePlace place_;
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it

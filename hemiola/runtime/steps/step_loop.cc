@@ -86,7 +86,7 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
   mark();
   const auto attempt = [&](WorkerGeneration& generation) {
     watch_exact_tables(generation);
-    display_.after_step(generation, loop_, model_.last_step(),
+    display_.after_step(generation, loop_, model_.steps_done(), model_.last_step(),
                         model_.is_local() ? local_.micro_batches_of_step() : 0);
     const auto examples = local_.take_trained_examples();
     if (examples && !has_averaged) {

@@ -47,16 +47,17 @@ struct NodeGeneration {
   steps::HeldRows* exact_rows = nullptr;  // those of `steps`, if it has any
   uint64_t number = 0;
   Member self = {}, leader = {};
+  bool has_writer = false;  // see Run::is_writer()
   std::string folder = {};
   uint32_t planned_workers = 1;
   StepCost cost = {};
   std::function<NodeCounters()> counters = {};
   const std::atomic<bool>* cluster_wants_pause = nullptr;  // for a stop or an admission
-  bool is_recorded = false;
-  RunReport* report = nullptr;         // only on the leader
-  ModelSaver* saver = nullptr;         // set on all nodes or on none
-  Checkpoints* checkpoints = nullptr;  // likewise
-  MemoryWatch* memory = nullptr;       // set if the job trains tables, in whichever way
+  record::NodeRecorder* recorder = nullptr;                // set on all nodes or on none
+  RunReport* report = nullptr;                             // only on the leader
+  ModelSaver* saver = nullptr;                             // set on all nodes or on none
+  Checkpoints* checkpoints = nullptr;                      // likewise
+  MemoryWatch* memory = nullptr;  // set if the job trains tables, in whichever way
 
   // The pass at which the job starts or resumes, unless work had begun before this generation.
   std::optional<uint32_t> first_pass = {};
@@ -92,6 +93,7 @@ class WorkerGeneration {
   const Place& place() const { return node.tables.place(); }
   bool is_leader() const { return port.worker().value == 0; }
   bool is_first_of_node() const { return port.worker() == place().first_worker(); }
+  bool is_writer() const { return node.has_writer && is_first_of_node(); }
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
   // These two act only on the leader.
   void warn(std::string_view line) const;

@@ -47,6 +47,8 @@ struct LaunchOptions {
   // built-in model. Any other is a user program: its exit codes need not have the meanings of those
   // of `hemiola`, and it may keep running after the job has ended.
   std::vector<std::string> command;
+  // Machines that have no command of their own get this one, and a snapshot of the working folder.
+  bool shares_folder = false;
   // The launcher starts its nodes on these machines, round-robin. Empty: on this machine.
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
@@ -85,19 +87,21 @@ struct JoinOptions {
   uint32_t nodes = 1;
   std::string token_file;  // empty: the token is in HEMIOLA_TOKEN
   std::string announce;    // HOST or HOST:PORT, at which the other machines reach this one
+  bool asks = true;        // before it runs a command that the launcher shares
 };
 
 // Runs nodes of a launcher's job on this machine, with the `command`, `program` and `port` of
 // `launching`. Returns the exit code. Throws Error. REQUIRES: this process has no other thread.
 int join_launcher(const JoinOptions& options, const LaunchOptions& launching);
 
-// ---- Resizing a running job
+// ---- Watching and resizing a running job
 
 struct ControlRequest {
-  enum class What : uint8_t { join, leave };
+  enum class What : uint8_t { join, leave, status, status_as_json };
   What what{};
   uint32_t count = 1;           // how many nodes join or leave
   std::vector<uint32_t> nodes;  // which nodes leave; if it is not empty, `count` is ignored
+  std::vector<std::string> machines = {};  // likewise, by their names in the status
 };
 
 struct ControlResponse {
@@ -106,8 +110,8 @@ struct ControlResponse {
 };
 
 // Sends the request to the supervisor of the newest live run in `folder`, which is a run's folder
-// or runs/NAME. Returns nothing if no such run is supervised on this machine, or if its
-// cluster.on_loss is "end". Throws Error if the supervisor does not answer.
+// or runs/NAME. Returns nothing if no such run is supervised on this machine. Throws Error if the
+// supervisor does not answer.
 std::optional<ControlResponse> ask_running_job(const std::string& folder,
                                                const ControlRequest& request);
 

@@ -23,6 +23,9 @@ inline constexpr std::string_view kRecordFile = "record.json";
 // Every such file begins with this, which tells it from a user's own file of the same name.
 inline constexpr std::string_view kRecordOpening = "{\"hemiola_record\":";
 
+// The metric under which the leader notes how many exact or local steps the job has taken.
+inline constexpr const char* kStepsDone = "steps_done";
+
 // The limits that bound the size of a record.
 inline constexpr size_t kMaxIntervals = 256;
 inline constexpr size_t kMaxProcessesPerNode = 8;  // older ones are summed into one ProcessRecord
@@ -91,7 +94,7 @@ struct Interval {
   std::vector<WorkerUsage> workers;
   ProcessUsage process;
   double memory_bytes = 0;                     // the largest resident size that was seen
-  std::map<std::string, MetricPoint> metrics;  // only the leader has any
+  std::map<std::string, MetricPoint> metrics;  // of the leader or the writer
 
   void add(const Interval& other);
 };

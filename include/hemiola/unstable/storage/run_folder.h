@@ -62,6 +62,8 @@ class RunFolder {
 
 // Where the launcher of a job on several machines keeps its own files, in a run's folder.
 std::string fleet_folder_in(const std::string& folder);
+// Where it keeps the output of each machine, in a file with that machine's name.
+std::string logs_folder_in(const std::string& folder);
 // Whether that launcher is running, or was killed. Its nodes may then be running too.
 bool has_open_attempt(const std::string& folder);
 
