@@ -110,7 +110,7 @@ Json resources_data(Processes processes, const TimeGrid& grid) {
 }
 
 // Each point of a curve also says how many examples and bytes the job had needed until then.
-Json metrics_data(const RunRecord& record) {
+Json::Array metrics_data(const RunRecord& record) {
   const TimeGrid grid(record, kMaxIntervals);
   std::map<std::string, std::map<size_t, MetricPoint>> curves;
   for (const ProcessRecord& process : record.processes) {
@@ -249,6 +249,14 @@ Json settings_data(const RunFacts& facts) {
 
 Json::Object overview_data(const ReportedRun& run, const JobTotals& totals) {
   const RunFacts& facts = run.record.facts;
+  Json::Array metrics = metrics_data(run.record);
+  Json steps;
+  const auto counted = std::ranges::find_if(
+      metrics, [](const Json& metric) { return *metric.find("name") == Json(kStepsDone); });
+  if (counted != metrics.end()) {
+    steps = std::move(*counted);
+    metrics.erase(counted);
+  }
   Json::Array final_metrics;
   for (const auto& [name, value] : facts.final_metrics) {
     final_metrics.push_back(Json::Object{{"name", name}, {"value", value}});
@@ -272,7 +280,8 @@ Json::Object overview_data(const ReportedRun& run, const JobTotals& totals) {
           {"activity_seconds", short_numbers(totals.all.usage.seconds)},
           {"final_metrics", std::move(final_metrics)},
           {"diagnosis", to_json(diagnose(run.record))},
-          {"metrics", metrics_data(run.record)},
+          {"metrics", std::move(metrics)},
+          {"steps", std::move(steps)},
           {"settings", settings_data(facts)}};
 }
 

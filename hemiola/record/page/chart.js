@@ -7,9 +7,32 @@ const TIME_STEPS = [
   10, 15, 30, 60, 120, 300, 600, 900, 1800,
   ...[1, 2, 3, 6, 12, 24, 48, 120, 240, 1200, 12000, 1.2e6].map((hours) => 3600 * hours),
 ].map((step) => Number(step.toPrecision(6)));
+const WHOLE_STEPS = Array.from({length: 10}, (_, power) => 10 ** power)
+  .flatMap((power) => [power, 2 * power, 5 * power]);
+const formatStep = (step) => `step ${Math.round(step)}`;
 
 // A horizontal axis runs from 0 to `end`.
 const timeAxis = (end) => ({end, format: formatSeconds, steps: TIME_STEPS});
+const stepAxis = (end) => ({end, format: formatStep, steps: WHOLE_STEPS});
+
+// Reads `to` where `from` first reaches `value`, between points that begin at the origin.
+function interpolate(from, to, value) {
+  const next = from.findIndex((each) => each >= value);
+  if (next < 0) return to.at(-1);
+  const [x, y] = next > 0 ? [from[next - 1], to[next - 1]] : [0, 0];
+  return y + (to[next] - y) * (from[next] > x ? (value - x) / (from[next] - x) : 1);
+}
+
+// `run.steps` has the number of steps over time, if the job takes exact or local ones.
+const stepAt = (run, time) => interpolate(run.steps.time, run.steps.value, time);
+
+// Ticks at round numbers of steps, on an axis of time. A pause of the job shows as a wide gap.
+function stepTicks(run, width) {
+  const last = largest(run.steps.value);
+  const every = WHOLE_STEPS.find((each) => last / each <= width / 110) ?? last;
+  return Array.from({length: Math.floor(last / every)}, (_, index) => (index + 1) * every)
+    .map((step) => ({step, time: interpolate(run.steps.value, run.steps.time, step)}));
+}
 
 function axisStyle(format, more) {
   return {
@@ -86,7 +109,7 @@ function valueScale({fromZero, top}, isLogarithmic) {
 }
 
 // The value of each line at its point nearest to `x`, if the line extends that far.
-function describeLinesAt(x, {lines, axis, format}) {
+function describeLinesAt(x, {lines, axis, format, stepsOf}) {
   const reach = 0.05 * axis.end;
   const described = lines.flatMap((line) => {
     const distances = line.x.map((each) => Math.abs(each - x));
@@ -94,10 +117,12 @@ function describeLinesAt(x, {lines, axis, format}) {
     if (value === null || x < line.x[0] - reach || x > line.x.at(-1) + reach) return [];
     return [{colour: line.colour, label: line.label, value: format(value)}];
   });
-  return described.length ? {title: axis.format(Math.max(0, x)), lines: described} : null;
+  const title = axis.format(Math.max(0, x)) + (stepsOf ? `, ${formatStep(stepAt(stepsOf, x))}` : "");
+  return described.length ? {title, lines: described} : null;
 }
 
 // Each of `chart.lines` has a `label`, a `colour`, and arrays `x` and `y`. A null in `y` is a gap.
+// With `chart.stepsOf`, a run, its axis of time is labelled with that run's steps.
 function lineChart(chart) {
   const {title, note, lines, format, gutter = 62, height = 160, hasLegend = true} = chart;
   const isLogarithmic = !chart.fromZero && needsLogScale(lines);
@@ -111,6 +136,15 @@ function lineChart(chart) {
     if (isLogarithmic) {
       options.axes[1].grid.filter = (plot, ticks) =>
         ticks.map((tick) => (tick.toExponential(0).startsWith("1") ? tick : null));
+    }
+    if (chart.stepsOf) {
+      const ticks = stepTicks(chart.stepsOf, box.clientWidth - gutter);
+      const fits = ({time}) => time <= chart.axis.end * (1 - 24 / box.clientWidth);
+      Object.assign(options.axes[0], {
+        size: 24,
+        splits: () => ticks.map(({time}) => time),
+        values: () => ticks.map((tick) => (fits(tick) ? formatStep(tick.step) : "")),
+      });
     }
     options.series = [{}, ...lines.map(lineStyle)];
     options.hooks = {draw: chart.decorate ? [chart.decorate] : []};

@@ -39,16 +39,19 @@ function resultsPanel(runs) {
 }
 
 function comparedCurves(runs, name) {
+  const xOf = (run, metric, field) =>
+    (field === "steps" ? metric.time.map((time) => stepAt(run, time)) : metric[field]);
   const chart = (field, note, axisUpTo) => {
     const lines = runs.flatMap((run) => run.metrics.filter((metric) => metric.name === name)
       .map((metric) =>
-        ({label: run.label, colour: run.colour, x: metric[field], y: metric.value})));
+        ({label: run.label, colour: run.colour, x: xOf(run, metric, field), y: metric.value})));
     const end = largest(lines.flatMap((line) => line.x));
     return end > 0 && lineChart({title: name, note, lines, axis: axisUpTo(1.02 * end), height: 210,
                                  format: formatMetric, gutter: 50, hasLegend: false});
   };
   return element("div.charts",
     chart("time", "against time", timeAxis),
+    runs.every((run) => run.steps) && chart("steps", "against steps", stepAxis),
     chart("examples", "against examples", (end) => ({end, format: formatCount})),
     chart("bytes", "against bytes sent", (end) => ({end, format: formatBytes})));
 }

@@ -16,8 +16,8 @@ function curveGroups(run) {
   return others.sort((a, b) => rank(a) - rank(b)).map((metric) => ({
     title: metric.name,
     lines: metric === loss && running
-      ? [line(running, "faint-curve", {label: "during epochs", isFaint: true}),
-         line(loss, "curve", {label: "after each epoch"})]
+      ? [line(running, "faint-curve", {label: "sampled", isFaint: true}),
+         line(loss, "curve", {label: "as logged"})]
       : [line(metric, "curve")],
   }));
 }
@@ -28,7 +28,7 @@ function progressPanel(run) {
   const gutter = timelineGutter(run);
   const groups = curveGroups(run).slice(0, CURVES_ABOVE_TIMELINE);
   const curves = groups.map((group, index) => lineChart({
-    ...group, axis, gutter, format: formatMetric, hasTickLabels: false,
+    ...group, axis, gutter, format: formatMetric, hasTickLabels: false, stepsOf: run.steps && run,
     height: groups.length === 1 ? 160 : index === 0 ? 120 : 90,
     decorate: (plot) => drawIncidentLines(plot, run),
   }));
@@ -40,7 +40,10 @@ function progressPanel(run) {
 
 function otherCurvesPanel(run) {
   const groups = curveGroups(run).slice(CURVES_ABOVE_TIMELINE);
-  const axis = timeAxis(run.seconds);
+  const axis = run.steps ? stepAxis(1.02 * largest(run.steps.value)) : timeAxis(run.seconds);
+  for (const line of run.steps ? groups.flatMap(({lines}) => lines) : []) {
+    line.x = line.x.map((time) => stepAt(run, time));
+  }
   return groups.length > 0 && panel("metrics", "Other metrics", null, element("div.charts",
     groups.map((group) => lineChart({...group, axis, format: formatMetric}))));
 }
