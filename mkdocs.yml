@@ -82,6 +82,7 @@ nav:
   - Running jobs:
       - Launching: guides/launching.md
       - Rented and spot machines: guides/rented-machines.md
+      - Watching a job: guides/watching.md
       - Ray: python/ray.md
       - Failures and checkpoints: guides/failures.md
       - Runs and their folders: guides/runs.md

@@ -1,6 +1,7 @@
 #include "cli/command_line.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -139,9 +140,33 @@ void add_join_options(CLI::App& app, Command& command) {
   app.add_option("--announce", command.joining.announce,
                  "address at which the other machines reach this one's --port")
       ->type_name("HOST[:PORT]");
+  app.add_flag("--yes{false}", command.joining.asks,
+               "run the command that the launcher shares without asking");
   app.footer(
-      "After HOST:PORT and the options comes the job's command, unless it trains a built-in "
-      "model.");
+      "After HOST:PORT and the options comes the job's command, unless the launcher has --share or "
+      "trains a built-in model.");
+}
+
+void add_leave_options(CLI::App& app, Command& command) {
+  add_resize_options(app, command);
+  app.get_option("settings")
+      ->description("machines that are to leave, by their names in `hemiola status`")
+      ->type_name("MACHINE");
+  app.add_option("--node", command.nodes.nodes,
+                 "remove this node (default: those with the highest numbers)")
+      ->type_name("K")
+      ->allow_extra_args(false);
+}
+
+void add_watching_commands(CLI::App& app, WatchOptions& options) {
+  CLI::App* status = app.add_subcommand("status", "show the progress and the machines of a job");
+  status->add_option("run", options.run, "NAME, NAME/7 or a folder (default: all jobs in runs/)")
+      ->type_name("RUN");
+  status->add_flag("--watch", options.watches, "keep showing it until the job ends");
+  status->add_flag("--json", options.json, "print one JSON object for each job");
+  CLI::App* logs = app.add_subcommand("logs", "show what a machine of a job has printed");
+  logs->add_option("run", options.run, "NAME, NAME/7 or a folder")->required()->type_name("RUN");
+  logs->add_option("machine", options.machine, "its name in `hemiola status`")->type_name("NAME");
 }
 
 void add_faults(CLI::App& app, Command& command, RawArguments& raw) {
@@ -408,6 +433,7 @@ void apply_fleet_options(Command& command, const RawArguments& raw) {
   launching.hosts = parse_hosts(raw.hosts, raw.nodes);
   launching.job_words = {command.verb == Verb::run ? "run" : "train"};
   if (command.verb == Verb::train) launching.job_words.push_back(command.job_file);
+  if (launching.shares_folder) launching.job_words.emplace_back("--share");
   launching.job_words.insert(launching.job_words.end(), command.overrides.begin(),
                              command.overrides.end());
   command.nodes_option = raw.nodes;
@@ -441,8 +467,9 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
 
 std::optional<std::string> unknown_command(std::string_view word) {
   static constexpr std::string_view kCommands[] = {
-      "train",  "run",     "join",    "leave",  "sim",     "options", "data",
-      "export", "predict", "inspect", "report", "compare", "runs",    "node"};
+      "run",  "join",   "status",  "logs",    "leave",  "train",   "sim",  "options",
+      "data", "export", "predict", "inspect", "report", "compare", "runs", "node"};
+  const auto shown = std::span(kCommands).first(std::size(kCommands) - 1);
   if (word.starts_with("-") ||
       std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
     return std::nullopt;
@@ -456,16 +483,15 @@ std::optional<std::string> unknown_command(std::string_view word) {
            "speeds from the record of that run\n";
   }
   std::string text = "hemiola: unknown command `" + std::string(word) + "`";
-  if (const auto near = nearest_name(word, std::span(kCommands).first(13))) {
+  if (const auto near = nearest_name(word, shown)) {
     return text + ": did you mean `" + *near + "`?\n";
   }
-  return text +
-         "; the commands are train, run, join, leave, sim, options, data, export, "
-         "predict, inspect, report, compare and runs\n";
+  return fmt::format("{}; the commands are {}\n", text, fmt::join(shown, ", "));
 }
 
 CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
-  CLI::App* run = app.add_subcommand("run", "launch your own program: run -n 4 ./mine ...");
+  CLI::App* run = app.add_subcommand(
+      "run", "start your script on several nodes: hemiola run -n 4 python train.py");
   run->add_option("-n,--nodes", raw.nodes,
                   "node processes, or under a scheduler those of each task; with the Python "
                   "package, `gpu` means one per GPU")
@@ -476,8 +502,11 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   add_out(*run, command, "runs/NAME/N, with the next run number N");
   run->add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
   add_launch_options(*run, command, raw);
+  run->add_flag("--share", command.launching.shares_folder,
+                "send the command and this folder to the other machines, which then need neither");
   run->footer(
-      "Write the options and any key=value settings first, then the program and its arguments.");
+      "Write the options and any key=value settings first, then the program and its arguments:\n"
+      "  hemiola run -n 4 checkpoint.every=5min python train.py --lr 0.001");
   return run;
 }
 
@@ -541,8 +570,8 @@ std::optional<EarlyExit> check_target(Command& command) {
   if (command.verb == Verb::run && (program.empty() || program[0].ends_with(".toml"))) {
     return EarlyExit{
         2,
-        "hemiola: `run` starts a program, as in `hemiola run -n 4 ./mine`; for a job file "
-        "write `hemiola train`\n"};
+        "hemiola: `run` starts a program, as in `hemiola run -n 4 python train.py`; for a job "
+        "file write `hemiola train`\n"};
   }
   if (command.verb != Verb::join && command.verb != Verb::leave) return std::nullopt;
   std::string& job = command.job_file;
@@ -559,6 +588,12 @@ std::optional<EarlyExit> check_target(Command& command) {
   if (!job.ends_with(".toml") && !std::filesystem::is_regular_file(job, ignored)) {
     command.job_name = std::exchange(job, "");
   }
+  if (command.verb != Verb::leave) return std::nullopt;
+  std::vector<std::string>& machines = command.nodes.machines;
+  if (!command.config.folder.empty() && !command.job_name.empty())  // --out names the job
+    machines.push_back(command.job_name);
+  std::ranges::copy_if(command.overrides, std::back_inserter(machines), is_no_setting);
+  std::erase_if(command.overrides, is_no_setting);
   return std::nullopt;
 }
 
@@ -581,7 +616,8 @@ Verb verb_named(std::string_view name) {
       {"data", Verb::data},       {"export", Verb::export_model},
       {"predict", Verb::predict}, {"inspect", Verb::inspect},
       {"report", Verb::report},   {"compare", Verb::compare},
-      {"runs", Verb::runs}};
+      {"runs", Verb::runs},       {"status", Verb::status},
+      {"logs", Verb::logs}};
   for (const auto& [known, verb] : kVerbs) {
     if (known == name) return verb;
   }
@@ -602,15 +638,19 @@ EarlyExit early_exit_for(const CLI::App& app, const CLI::ParseError& error) {
 std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const* argv) {
   Command command;
   RawArguments raw;
-  CLI::App app("Hemiola trains one model on many machines, and tolerates stragglers and failures.",
-               "hemiola");
+  CLI::App app(
+      "hemiola run -n 4 python train.py\n"
+      "trains one model on several nodes, which may be slow, fail or join at any time.",
+      "hemiola");
   app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
   app.require_subcommand(1);
-  CLI::App* train = app.add_subcommand("train", "train a model on this machine or on a cluster");
   CLI::App* run = add_run_command(app, command, raw);
   CLI::App* join =
       app.add_subcommand("join", "add this machine to a job, or nodes to a job on this machine");
-  CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
+  add_watching_commands(app, command.watching);
+  add_leave_options(*app.add_subcommand("leave", "remove machines or nodes from a running job"),
+                    command);
+  CLI::App* train = app.add_subcommand("train", "train a built-in model on a data file");
   CLI::App* sim =
       app.add_subcommand("sim", "simulate a job, or predict a recorded run on other machines");
   CLI::App* options = app.add_subcommand("options", "list the settings of a job");
@@ -630,12 +670,6 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   add_launch_options(*train, command, raw);
   for (CLI::App* starter : {train, run}) add_ray(*starter, raw);
   add_join_options(*join, command);
-  add_resize_options(*leave, command);
-  leave
-      ->add_option("--node", command.nodes.nodes,
-                   "remove this node (default: those with the highest numbers)")
-      ->type_name("K")
-      ->allow_extra_args(false);
   add_simulation_options(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
   options->add_flag("--all", command.all_options, "every setting, not only the common ones");

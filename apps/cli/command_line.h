@@ -12,6 +12,7 @@
 #include "cli/predict.h"
 #include "cli/report.h"
 #include "cli/runs.h"
+#include "cli/watching.h"
 #include "hemiola/config.h"
 #include "hemiola/unstable/launch.h"
 #include "job/job_text.h"
@@ -35,13 +36,16 @@ enum class Verb : uint8_t {
   inspect,
   report,
   compare,
-  runs
+  runs,
+  status,
+  logs
 };
 
 // For Verb::join and Verb::leave: how many nodes, or which ones.
 struct NodesOptions {
   uint32_t count = 1;
   std::vector<uint32_t> nodes;
+  std::vector<std::string> machines;
 };
 
 struct Command {
@@ -67,6 +71,7 @@ struct Command {
   ExportOptions exporting;
   PredictOptions predicting;
   InspectOptions inspecting;
+  WatchOptions watching;    // for Verb::status and Verb::logs
   RunsOptions listing;      // for Verb::runs
   ReportOptions reporting;  // for Verb::report and Verb::compare
 };

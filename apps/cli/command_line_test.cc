@@ -150,8 +150,8 @@ TEST(CommandLine, Invalid_arguments_give_status_2_and_an_unknown_command_gets_a_
   EXPECT_EQ(std::get<EarlyExit>(parse({"trian"})).text,
             "hemiola: unknown command `trian`: did you mean `train`?\n");
   EXPECT_EQ(std::get<EarlyExit>(parse({"dance"})).text,
-            "hemiola: unknown command `dance`; the commands are train, run, join, leave, sim, "
-            "options, data, export, predict, inspect, report, compare and runs\n");
+            "hemiola: unknown command `dance`; the commands are run, join, status, logs, "
+            "leave, train, sim, options, data, export, predict, inspect, report, compare, runs\n");
 }
 
 TEST(CommandLine, Help_and_version_are_not_errors) {

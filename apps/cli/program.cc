@@ -92,6 +92,12 @@ int execute_command(Command& command) {
     case Verb::runs:
       runs(command.listing, std::cout);
       return 0;
+    case Verb::status:
+      show_status(command.watching);
+      return 0;
+    case Verb::logs:
+      show_logs(command.watching);
+      return 0;
     case Verb::report:
       report(command.reporting, std::cout);
       return 0;

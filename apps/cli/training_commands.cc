@@ -296,11 +296,10 @@ int resize_command(const Command& command) {
   const auto answer =
       ask_running_job(out.empty() ? "runs/" + name : out,
                       {joins ? ControlRequest::What::join : ControlRequest::What::leave,
-                       command.nodes.count, command.nodes.nodes});
+                       command.nodes.count, command.nodes.nodes, command.nodes.machines});
   if (!answer) {
     throw Error(
-        fmt::format("no run {} is in progress on this machine, or it cannot be resized because it "
-                    "has cluster.on_loss=end or at most one node (--max-nodes); name its folder "
+        fmt::format("no run {} is in progress under a launcher on this machine; name its folder "
                     "with --out",
                     out.empty() ? "of the job `" + name + "`" : "in " + out));
   }

@@ -7,6 +7,7 @@
 #include <list>
 #include <sstream>
 
+#include "hemiola/agent/folder_copy.h"
 #include "hemiola/agent/gateway.h"
 #include "hemiola/agent/local_ranks.h"
 #include "hemiola/agent/membership_server.h"
@@ -149,7 +150,8 @@ class Agent {
                   "--resume=" + std::filesystem::proximate(folder).string()});
     if (!options_.is_built_in)
       words.insert(words.end(), options_.command.begin(), options_.command.end());
-    return "HEMIOLA_TOKEN=... hemiola " + shell_words(words);
+    return (copy_ ? "cd " + shell_words({copy_->path()}) + " && " : "") +
+           "HEMIOLA_TOKEN=... hemiola " + shell_words(words);
   }
 
   void warn_of_late_checkpoint() {
@@ -195,14 +197,67 @@ class Agent {
                     welcome_.run_folder, launch_command(workspace_->path())));
   }
 
+  // Files must not change under running nodes.
   void on(const Welcome& welcome) {
+    fetching_.reset();
+    if (!welcome.shared || !(options_.is_built_in || copy_) || !is_idle()) return attach(welcome);
+    if (!copy_) copy_.emplace(welcome.job_name);
+    fetching_ = welcome;
+    continue_fetching(copy_->on_new_channel(*welcome.shared));
+  }
+
+  void continue_fetching(std::optional<Fetch> fetch) {
+    detached_at_ = now_;
+    if (fetch) uplink_.send(encode_message(std::move(*fetch)));
+    if (!copy_->is_complete()) return;
+    const Welcome welcome = *std::exchange(fetching_, std::nullopt);
+    std::vector<std::string> command = welcome.shared->command;
+    if (command.empty()) throw Error("the launcher shares no command");
+    // The launcher's interpreter may be in a place that this machine lacks.
+    if (command[0].starts_with('/') && !is_there(command[0]))
+      command[0] = std::filesystem::path(command[0]).filename();
+    if (options_.is_built_in || command != options_.command) {
+      print_to_own_log(fmt::format("{}; its command is\n  {}", copy_->summary(), quoted(command)));
+      if (options_.asks) require_consent();
+    }
+    options_.command = std::move(command);
+    options_.is_built_in = false;
+    std::filesystem::current_path(copy_->path());
+    ::setenv("PWD", copy_->path().c_str(), 1);
+    attach(welcome);
+  }
+
+  // A line break could push the start of a command off the screen.
+  static std::string quoted(const std::vector<std::string>& command) {
+    std::string text;
+    for (const char c : shell_words(command)) text += c == '\n' ? "\\n" : std::string(1, c);
+    return text;
+  }
+
+  // The channel may break meanwhile, and is then opened again.
+  void require_consent() {
+    std::fputs("Run it on this machine, as you? [y/N] ", stderr);
+    pollfd fds[] = {{STDIN_FILENO, POLLIN, 0}, {signals_.fd(), POLLIN, 0}};
+    std::string answer(64, '\0');
+    while (::poll(fds, 2, -1) < 0 && errno == EINTR) {
+    }
+    const ssize_t got = fds[0].revents ? ::read(STDIN_FILENO, answer.data(), answer.size()) : 0;
+    answer.resize(std::max<ssize_t>(got, 0));
+    now_ = steady_now();
+    if (answer == "y\n" || answer == "Y\n" || answer == "yes\n") return;
+    if (::isatty(STDIN_FILENO) != 1 || answer.empty()) std::fputs("\n", stderr);
+    throw Error("the command was not accepted; answer y, or join with --yes");
+  }
+
+  void attach(const Welcome& welcome) {
     if (welcome.needs_command == options_.is_built_in) {
       throw Error(welcome.needs_command
                       ? "the job runs a program; add its command, as in `hemiola join ADDRESS "
-                        "python train.py`"
+                        "python train.py`, or start the launcher with --share"
                       : "the job trains a built-in model; write only `hemiola join ADDRESS`");
     }
-    if (welcome.needs_command && welcome.mark != welcome_.mark) warn_of_other_command(welcome);
+    if (welcome.needs_command && !copy_ && welcome.mark != welcome_.mark)
+      warn_of_other_command(welcome);
     if (workspace_ && welcome.seat != welcome_.seat) {
       left_seats_.insert(welcome_.seat);
       workspace_->forget_uploads();
@@ -246,7 +301,9 @@ class Agent {
   void on(const Segment& segment) { gateway_.on(segment, now_); }
   void on(const Answer& answer) { workspace_.value().on(answer, now_); }
   void on(const Offer& offer) { send(*incoming_.on(offer)); }
+  void on(const Departure&) { leave(); }
   void on(const Chunk& chunk) {
+    if (fetching_) return continue_fetching(copy_->on(chunk));
     if (auto answer = incoming_.on(chunk)) send(std::move(*answer));
   }
   void on(const auto&) { uplink_.close("it sent an invalid message"); }
@@ -323,11 +380,7 @@ class Agent {
     const Duration overdue = now_ - detached_at_ - welcome_.patience;
     if (overdue > (leads_ ? Duration{} : kLeadersHeadStart)) abandon_nodes();
     if (is_leaving_ && workspace_) workspace_->release_askers();
-    const bool is_idle =
-        abandoned_.empty() && std::ranges::none_of(children_, [](const auto& entry) {
-          return entry.second.state.running;
-        });
-    if (!is_idle ||
+    if (!is_idle() ||
         !(is_leaving_ || is_refused_ || (overdue > Duration{} && !options_.keeps_dialling)))
       return;
     const bool keeps_results =
@@ -338,10 +391,16 @@ class Agent {
     } else if (keeps_results) {
       advice = "; join again from this folder to upload the checkpoint in " + workspace_->path();
     }
-    dismissal_ = {is_leaving_ ? kStoppedEarlyStatus : kRetryStatus, problem + advice};
+    dismissal_ = {is_leaving_ ? kStoppedEarlyStatus : kRetryStatus,
+                  (uplink_.is_open() ? "this machine has left the job" : problem) + advice};
   }
 
   // ---- The nodes
+
+  bool is_idle() const {
+    const auto is_running = [](const auto& entry) { return entry.second.state.running; };
+    return abandoned_.empty() && std::ranges::none_of(children_, is_running);
+  }
 
   void for_each_process(const std::function<void(NodeProcess&)>& action) {
     for (auto* children : {&children_, &abandoned_}) {
@@ -405,6 +464,19 @@ class Agent {
 
   std::string copy_of_resumed() const { return workspace_->path() + "/" + kResumedCheckpoint; }
 
+  void keep_own_thread_count(Environment& variables) {
+    const std::string own = environment()[kThreadCountVariable];
+    const auto jobs = variables.find(kThreadCountVariable);
+    if (own.empty() || jobs == variables.end() || jobs->second == own) return;
+    if (!std::exchange(has_warned_of_threads_, true)) {
+      warn(fmt::format(
+          "this machine keeps its OMP_NUM_THREADS={} instead of the job's {}; another number of "
+          "threads may change the last bits of the result, so unset it if those matter",
+          own, jobs->second));
+    }
+    jobs->second = own;
+  }
+
   // The launcher's paths mean nothing here.
   void adapt_to_this_machine(StartupMessage& startup) {
     NodePlace& place = startup.place;
@@ -424,9 +496,10 @@ class Agent {
     }
     flags.run_folder = workspace_->path();
     startup.environment[kAgentVariable] = request_socket_;
+    keep_own_thread_count(startup.environment);
     if (!output_) return;
     if (!flags.events_file.empty()) flags.events_file = output_->events_file();
-    if (dials_launcher()) flags.terminal = flags.colour = false;
+    flags.terminal = flags.colour = false;  // the launcher draws the progress bar
     startup.environment["PYTHONUNBUFFERED"] = "1";
   }
 
@@ -521,7 +594,7 @@ class Agent {
     return true;
   }
 
-  const AgentOptions& options_;
+  AgentOptions options_;  // a launcher may share the command
   const bool is_child_;
   // It is destroyed last, because the launcher takes a closed channel for the agent's end.
   Uplink uplink_;
@@ -541,8 +614,11 @@ class Agent {
   uint64_t attempt_ = 0;
   Instant next_warning_;
   bool leads_ = false, is_leaving_ = false, is_refused_ = false, has_offered_to_launch_ = false;
+  bool has_warned_of_threads_ = false;
   std::optional<Dismissal> dismissal_;
 
+  std::optional<FolderCopy> copy_;
+  std::optional<Welcome> fetching_;  // until the copy is complete
   Gateway gateway_;
   std::optional<Workspace> workspace_;  // from the first Welcome on
   std::string resumed_from_;            // the launcher's path of copy_of_resumed()

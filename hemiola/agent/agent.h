@@ -19,7 +19,8 @@ struct AgentOptions {
   std::string token, name;
   std::string launcher;  // its address; empty if it comes through bridges, or is the parent
   std::vector<std::string> command;
-  bool is_built_in = false;
+  bool is_built_in = false;  // or else it is to take the command that the launcher shares
+  bool asks = false;         // on standard input, before it runs such a command
   uint32_t slots = 1;
   bool is_launchers = false;  // see HostSetup
   // Of the gateway, as peers reach it. Without a host, it is the one that reaches the launcher.

@@ -110,6 +110,7 @@ int join_launcher(const JoinOptions& options, const LaunchOptions& launching) {
   fleet::AgentOptions agent{.name = host_name(),
                             .command = node_command_of(launching),
                             .is_built_in = launching.command.empty(),
+                            .asks = options.asks,
                             .slots = options.nodes,
                             .is_announced = !options.announce.empty()};
   if (options.address == "-") return run_bridge(std::move(agent));

@@ -20,10 +20,10 @@ namespace fs = std::filesystem;
 constexpr Duration kScanInterval = milliseconds(250), kUploadRetryInterval = seconds(2);
 constexpr size_t kMaxKeptFiles = 512;  // leaves descriptors for the links
 
-time_t change_time(const std::string& path) {
+Instant change_time(const std::string& path) {
   struct stat info {};
   ::stat(path.c_str(), &info);
-  return info.st_ctime;
+  return Instant{info.st_ctim.tv_sec * 1'000'000'000 + info.st_ctim.tv_nsec};
 }
 
 // Returns `folder` if there is none.
@@ -68,7 +68,7 @@ std::string earlier_copy_of(const Welcome& welcome) {
 Workspace::Workspace(const Welcome& welcome, MachineId self) {
   if (welcome.mark.empty()) {
     path_ = welcome.run_folder;
-    began_at_ = ::time(nullptr);
+    began_at_ = Instant{::time(nullptr) * 1'000'000'000};
     return;
   }
   std::error_code is_absent;

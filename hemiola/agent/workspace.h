@@ -76,7 +76,7 @@ class Workspace {
   std::string path_, lock_path_;
   net::Fd lock_;
   bool works_elsewhere_ = false;  // than in the launcher's working directory
-  time_t began_at_ = 0;           // by the clock of the file system
+  Instant began_at_;              // by the clock of the file system
   MachineId predecessor_ = 0;
   std::optional<RunFolder> own_folder_;
 

@@ -1,5 +1,6 @@
 #include "hemiola/launcher/control_socket.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -19,22 +20,30 @@ std::string address_file_in(const std::string& run_folder) { return run_folder +
 // untrusted source could name any socket, so a request is sent only if this link confirms the pair.
 std::string link_to_run(const std::string& socket) { return socket + ".run"; }
 
-// For example "join 2:", "leave 1:" for any one node, or "leave 1: 3" for node 3.
+constexpr std::string_view kRequestNames[] = {"join", "leave", "status", "json"};
+
+// For example "join 2:", "leave 1:" for any one node, or "leave 1: 3" for node 3. The name of each
+// machine has a line of its own.
 std::string request_text(const ControlRequest& r) {
-  std::string text = r.what == ControlRequest::What::join ? "join " : "leave ";
-  text += std::to_string(r.count) + ":";
+  std::string text = std::string(kRequestNames[static_cast<size_t>(r.what)]);
+  text += " " + std::to_string(r.count) + ":";
   for (const uint32_t node : r.nodes) text += " " + std::to_string(node);
+  for (const std::string& machine : r.machines) text += "\n" + machine;
   return text;
 }
 
 std::optional<ControlRequest> parse_request(const std::string& text) {
-  std::istringstream in(text);
-  std::string what;
+  std::istringstream lines(text);
+  std::string line, what;
+  std::getline(lines, line);
+  std::istringstream in(line);
   char colon = 0;
   ControlRequest r;
   if (!(in >> what >> r.count >> colon) || colon != ':') return std::nullopt;
-  if (what != "join" && what != "leave") return std::nullopt;
-  r.what = what == "join" ? ControlRequest::What::join : ControlRequest::What::leave;
+  const auto* name = std::ranges::find(kRequestNames, what);
+  if (name == std::end(kRequestNames)) return std::nullopt;
+  r.what = static_cast<ControlRequest::What>(name - kRequestNames);
+  while (std::getline(lines, line)) r.machines.push_back(line);
   for (uint32_t node; in >> node;) r.nodes.push_back(node);
   return r;
 }

@@ -1,4 +1,4 @@
-// How `hemiola join` and `hemiola leave` reach the supervisor. It listens on a Unix socket in a
+// How `hemiola status`, `join` and `leave` reach the supervisor. It listens on a Unix socket in a
 // folder that only its user can access, and writes the socket's path into the file `launcher` in
 // the run's folder. A client sends one request and gets one response.
 #pragma once
@@ -28,8 +28,8 @@ class ControlSocket {
   const std::string address_file_;
 };
 
-// Returns nothing if no supervisor runs a job in this folder, or if that job cannot change its
-// nodes. Throws Error if the supervisor does not answer.
+// Returns nothing if no supervisor runs a job in this folder.
+// Throws Error if the supervisor does not answer.
 std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
                                               const ControlRequest& request);
 

@@ -1,6 +1,5 @@
 #include "hemiola/launcher/fleet.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -10,6 +9,7 @@
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
+#include "hemiola/events/text_lines.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
 
@@ -81,16 +81,13 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       connector_(
           token_, kLauncherName,
           address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
+      shared_(share_folder()),
       welcome_(make_welcome(flags)),
       hosts_(options, options.own_nodes.value_or(config.cluster.nodes), token_, flags.run_id,
              address_.host),
       roster_(inherited_, config.cluster.silence_limit, started_at_),
       results_(config, flags, std::move(start.progress_of)),
-      // Without O_NONBLOCK, opening a FIFO whose reader has gone would wait for another.
-      events_file_(::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)),
-      output_(STDOUT_FILENO),
-      errors_(STDERR_FILENO),
-      events_(events_file_.get()) {
+      console_(flags) {
   raise_limit_of_open_files();
   if (files_) files_->save(roster_.to_save());
   if (!options.task && !options.listen.empty()) print_how_to_join(!start.token.empty());
@@ -98,6 +95,16 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
     notice(fmt::format("{} has started {} tasks; the first one listens on port {}",
                        options.task->scheduler, options.task->size, connector_.port()));
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
+}
+
+// Nodes that are still running keep their files, so newcomers must get the same.
+std::optional<SharedFolder> Fleet::share_folder() const {
+  if (!options_.shares_folder) return std::nullopt;
+  const std::string pack = files_->pack_file();
+  print_notice(inherited_.processes.empty() || !is_there(pack)
+                   ? pack_working_folder(pack, token_)
+                   : "sharing the same files as the previous launcher");
+  return std::optional<SharedFolder>(std::in_place, pack, options_.command);
 }
 
 Welcome Fleet::make_welcome(const Flags& flags) const {
@@ -114,7 +121,8 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .is_new_run = !flags.resume && !has_predecessor_,
           .uses_tcp = config_.connections.tcp,
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
-          .job_words = options_.job_words};
+          .job_words = options_.job_words,
+          .shared = shared_ ? std::optional(shared_->job()) : std::nullopt};
 }
 
 void Fleet::print_how_to_join(bool was_token_given) const {
@@ -124,11 +132,12 @@ void Fleet::print_how_to_join(bool was_token_given) const {
   const std::string& file = config_.connections.secret_file;
   print_notice(
       fmt::format("to add a machine, run this on it, with the token from {}:\n  HEMIOLA_TOKEN=... "
-                  "hemiola join {} {}",
+                  "hemiola join {}{}",
                   !was_token_given ? files_->token_file()
                   : file.empty()   ? "HEMIOLA_TOKEN"
                                    : file,
-                  address.text().substr(4), shell_words(options_.command)));
+                  address.text().substr(4),
+                  shared_ || options_.command.empty() ? "" : " " + shell_words(options_.command)));
   if (net::resolve(address_).front().is_local())
     print_notice(address_.host +
                  " is a loopback address here; for other machines, give --listen only a port");
@@ -136,6 +145,46 @@ void Fleet::print_how_to_join(bool was_token_given) const {
 
 void Fleet::notice(const std::string& text) {
   if (std::exchange(last_notice_, text) != text) print_notice(text);
+}
+
+// ---- What the user sees
+
+// A node that writes to the terminal itself also draws the bar.
+void Fleet::follow_progress() {
+  const ProcessState* leader = roster_.leading_process();
+  if (auto latest = leader ? decode_as<JobProgress>(leader->report.progress) : std::nullopt)
+    progress_ = std::move(latest);
+  const bool is_relayed = is_open_to_machines() || !options_.hosts.empty();
+  const bool shows =
+      is_relayed && leader && !leader->report.finishing && progress_ && progress_->wants_bar;
+  console_.show_bar(shows ? live_line(progress_->live) : "");
+}
+
+JobStatus Fleet::status() const {
+  const ProcessState* leader = roster_.leading_process();
+  const bool has_members = roster_.membership().nodes() > 0;
+  const char* state = lacks_machines_since_ || !has_begun_  ? "waiting for machines"
+                      : !has_members                        ? "starting"
+                      : leader && leader->suspended         ? "paused"
+                      : leader && !leader->report.finishing ? "training"
+                      : roster_.is_collecting()             ? "collecting the results"
+                                                            : "paused";
+  JobStatus status{.job = config_.name,
+                   .folder = welcome_.run_folder,
+                   .state = state,
+                   .checkpoint_age = results_.age_of_checkpoint(),
+                   .machines = roster_.overview()};
+  if (progress_) status.add(*progress_);
+  return status;
+}
+
+bool Fleet::ask_to_leave(MachineId machine) {
+  Connection* connection = connection_of(machine);
+  if (!connection) return false;
+  connection->send(Departure{});
+  if (const size_t host = hosts_.host_at(connection->address); host < hosts_.size())
+    hosts_.give_up(host);
+  return true;
 }
 
 // ---- Attempts
@@ -216,6 +265,7 @@ void Fleet::start(const NodePlace& place, uint32_t restarts) {
 // Machines may return or be replaced, so a job that has ended for the lack of them starts again.
 void Fleet::end(JobPolicy::Result& result) {
   first_files_.clear();
+  console_.show_bar("");
   if (roster_.membership().nodes() > 0) paused_since_ = steady_now();
   const bool has_succeeded =
       result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
@@ -224,6 +274,12 @@ void Fleet::end(JobPolicy::Result& result) {
               {{ErrorCode::invalid_input, "a result is missing: " + refusals_.begin()->second +
                                               "; correct that, and --resume"}}};
     return;
+  }
+  if (result.exit_code == kDoneStatus && files_ && roster_.has_results()) {
+    if (const std::string problem = results_.find_outdated_file(); !problem.empty()) {
+      result = {kFailedStatus, {{ErrorCode::invalid_input, problem}}};
+      return;
+    }
   }
   if (has_succeeded && !roster_.has_results()) {
     result = {
@@ -273,7 +329,7 @@ void Fleet::close(int exit_code) {
     connections_.remove_if([](const Connection& c) { return !c.channel.error().empty(); });
   }
   if (files_) files_->close(exit_code == kDoneStatus);
-  for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->drain();
+  console_.drain();
   if (const std::string files = welcome_.run_folder + "/files"; files_ && is_there(files))
     print_notice("what the program has saved on other machines is in " + files);
 }
@@ -288,6 +344,7 @@ void Fleet::wait(std::vector<pollfd> fds) {
   roster_.update(steady_now());
   for (const std::string& text : roster_.take_notices()) notice(text);
   send_dismissals();
+  follow_progress();
   if (roster_.has_failed_to_stop())
     throw Error("the job cannot be saved without the machines that do not answer",
                 ErrorCode::unavailable);
@@ -343,20 +400,31 @@ void Fleet::open_first_files(const ResumeFlags& resume) {
 
 IncomingFiles& Fleet::uploads_of(MachineId machine) {
   const auto choose = [this, machine](const Offer& offer) {
-    return results_.place_for(offer, roster_.role_of(machine));
+    const Connection* from = connection_of(machine);
+    const bool is_own = from && hosts_.is_own(hosts_.host_at(from->address));
+    return results_.place_for(offer, is_own ? Role::leader : roster_.role_of(machine));
   };
   return uploads_.try_emplace(machine, choose).first->second;
+}
+
+bool Fleet::send_bulk(Connection& to) {
+  if (to.channel.is_congested()) return false;
+  std::optional<Message> message;
+  if (!to.to_share.empty()) {
+    if (auto chunk = shared_->read(to.to_share)) message = std::move(*chunk);
+    if (!message) to.channel.fail("it asked for a file that is not shared");
+  } else if (!first_files_.empty() && to.machine == roster_.leader()) {
+    message = first_files_.front().next_message();
+  }
+  if (message) to.send(std::move(*message));
+  return message.has_value();
 }
 
 bool Fleet::exchange(std::vector<pollfd> fds) {
   const size_t others = fds.size();
   bool has_more = false;
   for (Connection& to : connections_) {
-    if (!first_files_.empty() && to.machine == roster_.leader() && !to.channel.is_congested()) {
-      auto message = first_files_.front().next_message();
-      if (message) to.send(std::move(*message));
-      has_more = has_more || message;
-    }
+    has_more = send_bulk(to) || has_more;
     while (!to.relayed.empty() && !to.channel.is_congested())
       to.channel.send(encode_message(to.relayed.pop()));
     to.channel.watch(fds);
@@ -364,7 +432,7 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
   hosts_.serve(connector_, steady_now());
   hosts_.watch(fds);
   connector_.watch(fds);
-  for (const WriteQueue* queue : {&output_, &errors_, &events_}) queue->watch(fds);
+  console_.watch(fds);
   ::poll(fds.data(), fds.size(), has_more ? 0 : kCheckIntervalMs);
 
   const Instant now = steady_now();
@@ -376,7 +444,7 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
     return is_due && !serve(from, now);
   });
   for (auto& result : connector_.serve(now)) on_connection(std::move(result), now);
-  for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->write();
+  console_.serve();
   return !std::exchange(has_news_, false) &&
          std::ranges::none_of(std::span(fds).first(others), &pollfd::revents);
 }
@@ -431,9 +499,9 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
   if (auto* status = std::get_if<Status>(&message)) {
     on_status(from, std::move(*status), now);
   } else if (const auto* printed = std::get_if<Printed>(&message)) {
-    events_.write(safe_for_terminal(printed->events));
-    output_.write(safe_for_terminal(printed->output));
-    errors_.write(safe_for_terminal(printed->errors));
+    console_.print(*printed, files_ ? roster_.label_of(from.machine) : "");
+  } else if (const auto* fetch = std::get_if<Fetch>(&message); fetch && shared_) {
+    from.to_share.assign(fetch->ranges.begin(), fetch->ranges.end());
   } else if (from.machine == 0) {
     from.channel.fail("it has not said who it is");
   } else if (const auto* proposal = std::get_if<Proposal>(&message)) {

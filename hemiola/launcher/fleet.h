@@ -5,11 +5,12 @@
 #include <list>
 
 #include "hemiola/control/launcher_files.h"
-#include "hemiola/control/output.h"
 #include "hemiola/control/relay_stream.h"
+#include "hemiola/launcher/console.h"
 #include "hemiola/launcher/hosts.h"
 #include "hemiola/launcher/job_policy.h"
 #include "hemiola/launcher/roster.h"
+#include "hemiola/launcher/shared_folder.h"
 #include "hemiola/net/channel.h"
 
 namespace hemiola::fleet {
@@ -42,6 +43,9 @@ class Fleet {
   // `place` has its number and the two flags about the job. Throws Error.
   void start(const NodePlace& place, uint32_t restarts);
   Roster& roster() { return roster_; }
+  JobStatus status() const;
+  // Returns false if the machine is not connected.
+  bool ask_to_leave(MachineId machine);
   // Corrects the result for what has happened to whole machines.
   void end(JobPolicy::Result& result);
   void close(int exit_code);
@@ -59,6 +63,7 @@ class Fleet {
     bool is_dismissed = false;
     std::string process_orders;  // the last that were sent
     RelayQueue relayed;
+    std::deque<PackRange> to_share = {};
   };
 
   bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }
@@ -67,6 +72,10 @@ class Fleet {
     return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
   }
   bool awaits_tasks();
+  std::optional<SharedFolder> share_folder() const;
+  void follow_progress();
+  // Returns true if there may be more to send at once.
+  bool send_bulk(Connection& to);
   Welcome make_welcome(const Flags& flags) const;
   void print_how_to_join(bool was_token_given) const;
   std::string copy_of_input(size_t index) const;
@@ -98,6 +107,7 @@ class Fleet {
   const Instant started_at_;
   const net::Address address_;  // at which it listens, if it does
   net::Connector connector_;
+  const std::optional<SharedFolder> shared_;
   const Welcome welcome_;
   Hosts hosts_;
   Roster roster_;
@@ -106,8 +116,8 @@ class Fleet {
   std::string common_orders_;  // the last that were sent
   Instant next_round_;         // in which all connections are served
 
-  const net::Fd events_file_;
-  WriteQueue output_, errors_, events_;
+  Console console_;
+  std::optional<JobProgress> progress_;  // the latest of any leader
   std::string last_notice_;
   Instant next_refusal_notice_;
   std::optional<Instant> paused_since_;  // the end of the last attempt that had begun

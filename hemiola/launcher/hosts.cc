@@ -39,9 +39,9 @@ std::vector<std::string> ssh_command(const LaunchOptions& options, const std::st
   words.push_back(host);
   words.push_back(
       fmt::format(R"(exec sh -c 'cd "$0" 2>/dev/null; p=$1; shift; [ -x "$p" ] || p=hemiola; )"
-                  R"(exec "$p" join - -- "$@"' {} {})",
+                  R"(exec "$p" join - --yes -- "$@"' {} {})",
                   shell_words({std::filesystem::current_path(), options.program}),
-                  shell_words(options.command)));
+                  options.shares_folder ? "" : shell_words(options.command)));
   return words;
 }
 

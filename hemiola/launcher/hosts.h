@@ -38,9 +38,10 @@ class Hosts {
   // What its name resolves to here; empty for an alias of ssh.
   const std::string& ip_of(size_t host) const { return hosts_[host].ip; }
   bool is_child(size_t host) const { return host < size() && hosts_[host].command.empty(); }
+  bool is_own(size_t host) const { return host < size() && hosts_[host].setup.is_launchers; }
   void on_attached(size_t host);
   void on_detached(size_t host, Instant now);
-  // Its agent was refused, so it gets no other.
+  // Its agent was refused or is to leave, so it gets no other.
   void give_up(size_t host) { hosts_[host].is_wanted = false; }
 
   // Whether some host is neither attached nor has failed repeatedly.

@@ -71,10 +71,12 @@ std::string token_for(const EngineConfig& config, const LaunchOptions& options) 
 }
 
 int run_task(const EngineConfig& config, const LaunchOptions& options, const std::string& token) {
+  LaunchOptions own = options;
+  if (options.shares_folder) own.command.clear();
   return fleet::run_dialling_agent({.token = token,
                                     .name = host_name(),
-                                    .command = node_command_of(options),
-                                    .is_built_in = options.command.empty(),
+                                    .command = node_command_of(own),
+                                    .is_built_in = own.command.empty(),
                                     .slots = options.own_nodes.value_or(1),
                                     .patience = config.cluster.join_timeout,
                                     .scheduler_job = options.task->job},
@@ -127,6 +129,8 @@ std::optional<RunFolder> begin_run(runtime::NodeSetup& setup, const LaunchOption
 
 int launch(Config config, LaunchOptions options) {
   refuse_descendant_of_node(environment());
+  if (options.shares_folder && options.is_local())
+    throw Error("--share is for a job on several machines; add --listen or --hosts");
   adapt_to_command(config, options);
   runtime::NodeSetup setup = runtime::setup_of(config);
   const std::string token = token_for(setup.engine(), options);

@@ -11,7 +11,7 @@ namespace hemiola {
 namespace {
 
 constexpr int kSocketTimeoutSeconds = 2;
-constexpr size_t kMaxTextBytes = 64 << 10;
+constexpr size_t kMaxTextBytes = 1 << 20;
 
 void set_socket_timeouts(int fd) {
   ::fcntl(fd, F_SETFL, 0);

@@ -1,8 +1,11 @@
 #include "hemiola/launcher/results.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include "hemiola/control/run_identity.h"
 #include "hemiola/control/this_process.h"
@@ -24,6 +27,16 @@ void render_report(const std::string& run) try {
     write_file_of_run(run, record::kReportFile, record::report_page({reported}));
 } catch (const Error& error) {
   print_notice(std::string("cannot write the run's report: ") + error.what());
+}
+
+bool is_outdated_by(const std::filesystem::path& file, const std::filesystem::path& newer) {
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(file, error) ||
+      last_write_time(file, error) >= last_write_time(newer, error))
+    return false;
+  std::ifstream a(file, std::ios::binary), b(newer, std::ios::binary);
+  using Bytes = std::istreambuf_iterator<char>;
+  return !std::equal(Bytes(a), Bytes(), Bytes(b), Bytes());
 }
 
 }  // namespace
@@ -99,6 +112,36 @@ std::optional<Manifest> Results::newest_checkpoint() const {
 }
 
 uint32_t Results::next_checkpoint() const { return next_sequence(checkpoints_); }
+
+std::optional<double> Results::age_of_checkpoint() const {
+  using Clock = std::filesystem::file_time_type::clock;
+  for (auto places = checkpoints_in(checkpoints_); !places.empty(); places.pop_back()) {
+    std::error_code is_incomplete;
+    const auto time =
+        last_write_time(std::filesystem::path(places.back().path) / kManifestFile, is_incomplete);
+    if (!is_incomplete) return std::chrono::duration<double>(Clock::now() - time).count();
+  }
+  return std::nullopt;
+}
+
+// The file is not replaced, because a machine could then choose any, such as the script.
+std::string Results::find_outdated_file() const {
+  const std::filesystem::path files = run_ + "/files";
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator at(files, error), end; at != end;
+       at.increment(error)) {
+    if (!at->is_regular_file(error)) continue;
+    const std::filesystem::path name = at->path().lexically_relative(files);
+    for (const std::filesystem::path& file : {name, "/" / name}) {
+      if (!is_outdated_by(file, at->path())) continue;
+      return fmt::format(
+          "training is complete, but {} is not its result: no node was on this machine to write "
+          "it, so the new one is {}; move the files from {} into place",
+          file.string(), at->path().string(), files.string());
+    }
+  }
+  return "";
+}
 
 std::deque<OutgoingFiles> Results::files_to_resume(const ResumeFlags& resume) const {
   std::deque<OutgoingFiles> files;

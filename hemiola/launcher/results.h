@@ -1,7 +1,8 @@
 // Decides which of the machines' files enter the run's folder, and which a resume sends back.
 //
 // A checkpoint is taken from anyone if it is further in training than the newest one here. All
-// other files are the leader's, so an earlier leader can only add those that are missing.
+// other files are the leader's, so an earlier leader can only add those that are missing. The
+// launcher's own machine, which has the writer, counts as the leader's.
 #pragma once
 
 #include <array>
@@ -24,6 +25,10 @@ class Results {
 
   IncomingFiles::Place place_for(const Offer& offer, Role sender) const;
   uint32_t next_checkpoint() const;
+  std::optional<double> age_of_checkpoint() const;  // of the newest, in seconds
+  // Describes a file of this machine that could pass for a result, because it has the path at which
+  // another machine has saved a newer one. Empty if there is none.
+  std::string find_outdated_file() const;
   // What node 0 needs on its machine. Throws Error.
   std::deque<OutgoingFiles> files_to_resume(const ResumeFlags& resume) const;
 

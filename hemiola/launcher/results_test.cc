@@ -417,6 +417,20 @@ TEST_F(Uploads, A_delivered_file_is_copied_as_it_is_even_if_the_launcher_sees_it
   EXPECT_EQ(launcher_.read("run/files/weights"), "1");
 }
 
+TEST_F(Uploads, An_older_file_at_the_path_of_a_result_is_noticed_but_not_replaced) {
+  write(run_ + "/files/out/model", "new");
+  EXPECT_EQ(results_.find_outdated_file(), "");
+  const auto passes = [&](const char* content, int age) {
+    write(machine_.path("out/model"), content);
+    fs::last_write_time("out/model", fs::file_time_type::clock::now() - std::chrono::hours(age));
+    return results_.find_outdated_file().empty();
+  };
+  EXPECT_TRUE(passes("new", 1));
+  EXPECT_TRUE(passes("newer", -1));
+  EXPECT_FALSE(passes("old", 1));
+  EXPECT_EQ(machine_.read("out/model"), "old");
+}
+
 TEST_F(Uploads, A_stop_releases_a_program_only_if_all_its_files_are_kept_open) {
   for (const int files : {5, 600}) {
     for (int n = 0; n < files; ++n) machine_.write(std::to_string(n), "");

@@ -9,11 +9,13 @@
 
 #include "hemiola/agent/node_process.h"
 #include "hemiola/launcher/job_policy.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::fleet {
 namespace {
 
 constexpr uint32_t kFaultsToSetAside = 3;
+constexpr size_t kMostGoneMachines = 16;
 
 std::optional<bool> has_reached(const Status& from, const Status& to) {
   const auto probe = std::ranges::find(from.probes, to.machine, &Status::Probe::peer);
@@ -48,6 +50,7 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                             .peer = {p.machine},
                             .last_heard = now,
                             .is_admitted = true};
+    give_label(machines_[p.machine]);
     places_[p.node] = {p.machine, p.local_rank};
     const ProcessState state{.node = p.node,
                              .instance = p.instance,
@@ -77,6 +80,82 @@ SavedAttempt Roster::to_save() const {
 }
 
 // ---- Machines
+
+// An agent that was started again keeps the name, and so the log, of its predecessor.
+void Roster::give_label(Machine& machine) {
+  if (!machine.label.empty()) return;
+  const std::string name = as_file_name(machine.status.name);
+  std::string label = name;
+  if (const MachineId before = machine.status.predecessor; has(before))
+    std::swap(machines_.at(before).label, label = "");
+  for (int n = 1; label.empty() || machine_labelled(label) != 0; ++n)
+    label = n == 1 ? name : fmt::format("{}-{}", name, n);
+  machine.label = label;
+  std::erase_if(gone_, [&](const MachineStatus& gone) { return gone.name == label; });
+}
+
+std::string Roster::label_of(MachineId machine) const {
+  return has(machine) ? machines_.at(machine).label : "";
+}
+
+MachineId Roster::machine_labelled(const std::string& label) const {
+  for (const auto& [id, machine] : machines_) {
+    if (machine.label == label) return id;
+  }
+  return 0;
+}
+
+MachineStatus Roster::describe(const Machine& machine) const {
+  using enum MachineState;
+  const MachineId id = machine.status.machine;
+  MachineStatus status{.name = machine.label,
+                       .state = waiting,
+                       .domain = hash_bytes(address_of_nodes(machine.status.name, id))};
+  const auto set = [&](MachineState state, std::string reason) {
+    status.state = state;
+    status.reason = std::move(reason);
+  };
+  if (!processes_.empty()) {
+    set(waiting, nodes_on(id) > 0       ? "its program has ended"
+                 : slots() > max_nodes_ ? "the job has as many nodes as --max-nodes allows"
+                                        : "");
+  }
+  for (const auto& [node, p] : processes_) {
+    if (p.machine != id || !p.state.running) continue;
+    status.nodes.push_back(node);
+    const NodeReport& report = p.state.report;
+    if (membership_.has(NodeId{node}, p.state.instance)) set(training, "");
+    if (status.state == training) continue;
+    if (!report.standby.empty()) {
+      set(standby, reason_in(report.standby));
+    } else if (report.joined) {
+      set(joining, "it is admitted between two steps, once it has loaded its data");
+    } else {
+      set(starting, "its program has not called join() yet");
+    }
+  }
+  if (!machine.is_admitted) set(starting, "its links are being tested");
+  if (machine.status.is_leaving) set(leaving, "");
+  if (machine.peer.channel == 0 || now_ - machine.last_heard > kOutage)
+    set(silent, fmt::format("for {:.0f} s", (now_ - machine.last_heard).seconds()));
+  return status;
+}
+
+std::vector<MachineStatus> Roster::overview() const {
+  std::vector<MachineStatus> all = gone_;
+  for (const auto& [id, machine] : machines_) {
+    if (!machine.label.empty()) all.push_back(describe(machine));
+  }
+  std::ranges::sort(all, {}, &MachineStatus::name);
+  return all;
+}
+
+const ProcessState* Roster::leading_process() const {
+  for (const auto& [node, p] : processes_) {
+    if (p.state.instance == leading_instance_ && p.state.ending() == Ending::none) return &p.state;
+  }
+  return nullptr;
+}
 
 bool Roster::is_heard(const Machine& machine) const {
   return machine.peer.channel != 0 && now_ - machine.last_heard < kSuspension;
@@ -110,6 +189,7 @@ void Roster::on_status(const Status& status, uint64_t channel, std::vector<std::
   Machine& machine = machines_[status.machine];
   if (machine.peer.channel != channel) on_outage_end(status.machine, now);
   machine.status = status;
+  give_label(machine);
   machine.peer = {status.machine, channel, std::move(addresses)};
   machine.order = order;
   on_heard(status.machine, now);
@@ -315,6 +395,16 @@ void Roster::remove(MachineId machine) {
   for (auto& [node, p] : processes_) {
     if (p.machine == machine) end_unseen(p.state);
   }
+  if (const std::string label = label_of(machine); !label.empty()) {
+    const auto dismissal = dismissals_.find(machine);
+    const bool was_refused = dismissal != dismissals_.end() && !status_of(machine).is_leaving;
+    gone_.push_back({label,
+                     was_refused                     ? MachineState::refused
+                     : status_of(machine).is_leaving ? MachineState::left
+                                                     : MachineState::lost,
+                     was_refused ? dismissal->second.reason : ""});
+    if (gone_.size() > kMostGoneMachines) gone_.erase(gone_.begin());
+  }
   machines_.erase(machine);
 }
 
@@ -401,13 +491,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   leaders_ = {leader_};
   awaits_leaders_end_ = false;
   has_results_ = true;  // until it reports a process
-  const std::string& name = status_of(leader_).name;
-  common_.place.rendezvous = address_of_nodes(name, leader_);
-  // Hemiola does not connect there, but readers of torchrun's variables expect all of them. The
-  // port is below the ephemeral ones.
-  common_.environment["MASTER_ADDR"] =
-      common_.place.on_one_machine ? "127.0.0.1" : name.substr(name.rfind('@') + 1);
-  common_.environment["MASTER_PORT"] = std::to_string(20000 + attempt % 10000);
+  common_.place.rendezvous = address_of_nodes(status_of(leader_).name, leader_);
 }
 
 uint32_t Roster::nodes_on(MachineId machine) const {

@@ -20,6 +20,7 @@
 
 #include "hemiola/control/messages.h"
 #include "hemiola/control/startup_message.h"
+#include "hemiola/launcher/job_status.h"
 #include "hemiola/launcher/results.h"
 
 namespace hemiola::fleet {
@@ -50,6 +51,13 @@ class Roster {
 
   bool has(MachineId machine) const { return machines_.contains(machine); }
   const Status& status_of(MachineId machine) const { return machines_.at(machine).status; }
+  // Its MachineStatus::name, and the reverse. They return "" and 0 if there is no such machine.
+  std::string label_of(MachineId machine) const;
+  MachineId machine_labelled(const std::string& label) const;
+  // With those that have gone lately, and without what only the leader knows.
+  std::vector<MachineStatus> overview() const;
+  // The process of the leader, if it is running.
+  const ProcessState* leading_process() const;
   Orders orders_for(MachineId machine) const;
   std::vector<Orders::Process> process_orders_for(MachineId machine) const;  // a part of those
   Role role_of(MachineId machine) const;
@@ -118,6 +126,7 @@ class Roster {
     Instant last_heard;
     bool is_admitted = false;
     bool is_deferred = false;  // it is added only when the job has begun
+    std::string label = {};
   };
   struct Process {
     MachineId machine = 0;
@@ -131,6 +140,8 @@ class Roster {
     uint32_t count = 0;
   };
 
+  void give_label(Machine& machine);
+  MachineStatus describe(const Machine& machine) const;
   bool is_heard(const Machine& machine) const;
   std::vector<const Machine*> usable_machines() const;
   uint32_t nodes_on(MachineId machine) const;
@@ -159,6 +170,7 @@ class Roster {
   bool has_waited_ = false;                // that has been so for the silence limit
   Instant recovers_since_, recovered_at_;  // from the latest series of outages
   std::map<MachineId, Machine> machines_;
+  std::vector<MachineStatus> gone_;  // the latest ones
   std::vector<std::string> notices_;
   std::vector<Status> faulty_;
   std::set<std::string> different_;  // the machines that were refused for that, by name

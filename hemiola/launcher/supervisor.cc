@@ -33,9 +33,25 @@ struct SupervisedJob {
   FailureHistory history = {};
   std::map<uint32_t, uint32_t> starts = {};  // by node
 
+  const PrivateFolder folder{};
+  std::optional<ControlSocket> control_socket = {};  // requests find a job by its folder
+
+  using Resize = std::function<ControlResponse(const ControlRequest&)>;
+  void answer_requests(const Resize& resize) {
+    if (!control_socket) return;
+    control_socket->serve([&](const ControlRequest& request) -> ControlResponse {
+      using enum ControlRequest::What;
+      if (request.what == status) return {true, status_text(fleet.status())};
+      if (request.what == status_as_json) return {true, status_json(fleet.status())};
+      return resize ? resize(request) : ControlResponse{false, "the job has no running nodes\n"};
+    });
+  }
+
   // Returns true at the first signal.
-  bool wait(int other_fd = -1) {
-    fleet.wait({{signals.fd(), POLLIN, 0}, {other_fd, POLLIN, 0}});
+  bool wait(const Resize& resize = {}) {
+    answer_requests(resize);
+    fleet.wait(
+        {{signals.fd(), POLLIN, 0}, {control_socket ? control_socket->fd() : -1, POLLIN, 0}});
     if (!signals.update()) return false;
     std::fputs(
         "\nhemiola: shutting down gracefully and saving progress; send a second signal to stop "
@@ -56,11 +72,7 @@ class Supervisor {
         first_nodes_(job.fleet.begin(flags)),
         policy_({first_nodes_, config.survives(), config.cluster.patience,
                  config.cluster.hang_limit, config.cluster.survives_failures},
-                job.history) {
-    if (config.survives() && !flags.run_folder.empty()) {  // requests find a job by its folder
-      control_socket_.emplace(folder_.path() + "/control", flags.run_folder);
-    }
-  }
+                job.history) {}
 
   bool has_begun() const { return policy_.has_begun(); }
 
@@ -140,7 +152,7 @@ class Supervisor {
   // ---- The event loop
 
   void handle_events() {
-    if (job_.wait(control_socket_ ? control_socket_->fd() : -1)) {
+    if (job_.wait([this](const ControlRequest& request) { return on_request(request); })) {
       policy_.on_signal(job_.signals.first());
       roster_.stop(job_.signals.first());
     }
@@ -149,14 +161,17 @@ class Supervisor {
     if (config_.survives() && policy_.has_begun() && !policy_.is_ending()) {
       for (const uint32_t node : roster_.take_added_nodes()) add_node(node);
     }
-    if (control_socket_)
-      control_socket_->serve([this](const ControlRequest& r) { return on_request(r); });
   }
 
   // ---- Adding and removing nodes on request
 
   ControlResponse on_request(const ControlRequest& request) {
     if (policy_.is_ending()) return {false, "the job is ending\n"};
+    if (!config_.survives()) {
+      return {false,
+              "the job cannot be resized, because it has cluster.on_loss=end or at most one node "
+              "(--max-nodes)\n"};
+    }
     return request.what == ControlRequest::What::join ? add_nodes(request.count)
                                                       : remove_nodes(request);
   }
@@ -204,8 +219,16 @@ class Supervisor {
         return {false, fmt::format("node {} is not running, or is already leaving\n", n)};
       }
     }
-    // If no nodes are named, those with the highest numbers leave.
-    for (uint32_t i = 0; wanted.nodes.empty() && i < wanted.count && !staying.empty(); ++i) {
+    const std::vector<fleet::MachineStatus> machines = roster_.overview();
+    for (const std::string& name : wanted.machines) {
+      if (roster_.machine_labelled(name) == 0 || name.empty())
+        return {false, fmt::format("the job has no machine `{}`; see `hemiola status`\n", name)};
+      for (const uint32_t n : std::ranges::find(machines, name, &fleet::MachineStatus::name)->nodes)
+        std::erase(staying, n);
+    }
+    // If none are named, the nodes with the highest numbers leave.
+    const bool names_none = wanted.nodes.empty() && wanted.machines.empty();
+    for (uint32_t i = 0; names_none && i < wanted.count && !staying.empty(); ++i) {
       leaving.push_back(staying.back());
       staying.pop_back();
     }
@@ -223,6 +246,12 @@ class Supervisor {
       if (processes_.contains(n)) request(n, NodeProcess::Request::leave);
       response.text += fmt::format("asked node {} to leave\n", n);
     }
+    for (const std::string& name : wanted.machines) {
+      const bool is_connected = job_.fleet.ask_to_leave(roster_.machine_labelled(name));
+      response.ok = response.ok && is_connected;
+      response.text +=
+          is_connected ? "asked " + name + " to leave\n" : name + " is not connected\n";
+    }
     return response;
   }
 
@@ -231,8 +260,6 @@ class Supervisor {
   fleet::Roster& roster_;
   const uint32_t first_nodes_;
   JobPolicy policy_;
-  const PrivateFolder folder_;
-  std::optional<ControlSocket> control_socket_;
   // By node, until the policy has seen their end.
   std::set<uint32_t> processes_;
   std::map<uint32_t, ProcessState> failed_starts_;
@@ -310,7 +337,10 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
 int supervise(const EngineConfig& config, const Flags& flags, fleet::Fleet& fleet,
               const FindCheckpoint& newest) try {
   SupervisedJob job{supervisor_listener(flags), fleet};
+  if (!flags.run_folder.empty())
+    job.control_socket.emplace(job.folder.path() + "/control", flags.run_folder);
   const int code = run_attempts(config, flags, job, newest);
+  job.control_socket.reset();
   fleet.close(code);
   return code;
 } catch (const std::exception& error) {

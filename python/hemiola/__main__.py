@@ -8,6 +8,7 @@ import sys
 
 PROGRAM = os.path.join(os.path.dirname(__file__), "bin", "hemiola")
 COMMANDS_THAT_READ_DATA = ("train", "sim", "join", "predict")
+FLAGS = ("-h", "--help", "-v", "--verbose", "--share", "--yes")  # options without a value
 
 
 def start_of_command(words):
@@ -23,7 +24,7 @@ def start_of_command(words):
             has_value = following == "auto" or os.path.isdir(following)
         else:
             is_bare_option = "=" not in word and (word.startswith("--") or len(word) == 2)
-            has_value = is_bare_option and word not in ("-h", "--help", "-v", "--verbose")
+            has_value = is_bare_option and word not in FLAGS
         at += 2 if has_value else 1
     return at
 

@@ -37,13 +37,16 @@ def hemiola_agent(address, token, command, folder, call):
     """Returns the agent's exit status, its last message, and the result of `call` if it has one.
 
     The agent starts in `folder` if this machine has it. Otherwise a user program starts in Ray's
-    working directory, and a built-in model in a temporary one.
+    working directory, and a built-in model or a shared folder in a temporary one.
     """
     with temporary_path("call") as call_file:
         if not os.path.isdir(folder):
             folder = os.getcwd() if command else call_file.parent
         command = with_this_python(command, folder)
         environment = os.environ | {"HEMIOLA_TOKEN": token}
+        environment.pop("OMP_NUM_THREADS", None)  # Ray has set it, and the job has its own
+        if not command:  # one that the launcher shares may begin with `python`
+            environment["PATH"] = f"{Path(sys.executable).parent}:{environment.get('PATH', '')}"
         if command[:1] == [sys.executable]:
             # Ray has made the driver's modules and those of the job's runtime_env importable here.
             environment["PYTHONPATH"] = os.pathsep.join(filter(None, sys.path))
@@ -51,7 +54,8 @@ def hemiola_agent(address, token, command, folder, call):
             call_file.write_bytes(call)
             environment["HEMIOLA_RAY_CALL"] = str(call_file)
         # The agent prints what its node prints, which the launcher shows already.
-        with subprocess.Popen(killed_with_parent([PROGRAM, "join", address, "--", *command]),
+        words = [PROGRAM, "join", address, "--yes", "--", *command]
+        with subprocess.Popen(killed_with_parent(words),
                               cwd=folder, env=environment, stdin=subprocess.DEVNULL,
                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
                               errors="replace") as agent:

@@ -90,7 +90,8 @@ class RayLauncher(Launcher):
         self._port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._port.bind((host, 0))
         address = f"{f'[{host}]' if ':' in host else host}:{self._port.getsockname()[1]}"
-        arguments = address, token, list(command), os.path.abspath(folder), call and ray.put(call)
+        arguments = (address, token, [] if "--share" in words else list(command),
+                     os.path.abspath(folder), call and ray.put(call))
         super().__init__([words[0], "--started-by", "Ray", "--listen", address, *words[1:],
                           *ending], {"HEMIOLA_TOKEN": token}, **streams)
 

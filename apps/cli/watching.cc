@@ -1,0 +1,90 @@
+#include "cli/watching.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <iostream>
+#include <sstream>
+
+#include "hemiola/error.h"
+#include "hemiola/unstable/io/file_store.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/launch.h"
+#include "hemiola/unstable/storage/run_folder.h"
+
+namespace hemiola {
+namespace {
+
+// Empty if no such job is running.
+std::string current_status(const WatchOptions& options) {
+  std::vector<std::string> folders;
+  if (options.run.empty()) {
+    for (const std::string& name : names_in("runs")) folders.push_back("runs/" + name);
+    std::ranges::sort(folders);
+  } else {
+    folders = places_named(options.run);
+  }
+  using enum ControlRequest::What;
+  std::string text;
+  for (const std::string& folder : folders) {
+    if (const auto answer = ask_running_job(folder, {options.json ? status_as_json : status}))
+      text += (text.empty() || options.json ? "" : "\n") + answer->text;
+  }
+  return text;
+}
+
+// As a terminal would have left it, without the earlier states of a progress bar.
+std::string last_state_of(std::string line) {
+  for (size_t at = 0; (at = line.find("\x1b[K", at)) != line.npos;) line.erase(at, 3);
+  line.erase(line.find_last_not_of('\r') + 1);
+  return replace_control_characters(line.substr(line.rfind('\r') + 1));
+}
+
+}  // namespace
+
+void show_status(const WatchOptions& options) {
+  std::string text = current_status(options);
+  if (text.empty()) {
+    throw Error(fmt::format(
+        "no launcher is running {} on this machine; name the run's folder, or see `hemiola runs` "
+        "for those that have ended or have no launcher",
+        options.run.empty() ? "a job of runs/" : "`" + options.run + "`"));
+  }
+  const bool redraws = options.watches && !options.json && ::isatty(STDOUT_FILENO) == 1;
+  while (!text.empty() && std::cout << (redraws ? "\x1b[H\x1b[J" : "") << text << std::flush) {
+    if (!options.watches) return;
+    ::sleep(redraws ? 1 : 2);
+    try {
+      text = current_status(options);
+    } catch (const Error& error) {  // it may be busy, or about to exit
+      text = options.json ? text : error.what() + std::string("\n");
+    }
+  }
+  if (!options.json) std::cout << "the launcher has ended\n";
+}
+
+void show_logs(const WatchOptions& options) {
+  const auto has_logs = [](const std::string& run) { return is_there(logs_folder_in(run)); };
+  const std::string run = resolve_run(options.run, [](const std::string&) { return true; });
+  if (!has_logs(run)) {
+    throw Error(is_there(run) ? run +
+                                    " has no logs; the launcher keeps what the machines of "
+                                    "--listen, --hosts, Ray or a scheduler send it"
+                              : "there is no run " + options.run);
+  }
+  refuse_special_files_below(logs_folder_in(run));
+  std::vector<std::string> machines = names_in(logs_folder_in(run));
+  std::ranges::sort(machines);
+  const std::string machine =
+      options.machine.empty() && machines.size() == 1 ? machines[0] : options.machine;
+  if (std::ranges::count(machines, machine) == 0) {
+    throw Error(fmt::format("name one of the machines that have printed something in {}: {}", run,
+                            fmt::join(machines, ", ")));
+  }
+  std::istringstream lines(read_regular_file(logs_folder_in(run) + "/" + machine));
+  for (std::string line; std::getline(lines, line);) std::cout << last_state_of(line) << '\n';
+}
+
+}  // namespace hemiola

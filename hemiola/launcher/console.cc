@@ -1,0 +1,61 @@
+#include "hemiola/launcher/console.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "hemiola/control/this_process.h"
+#include "hemiola/events/text_lines.h"
+#include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/run_folder.h"
+
+namespace hemiola::fleet {
+
+Console::Console(const Flags& flags)
+    : logs_(logs_folder_in(flags.run_folder)),
+      has_bar_(flags.terminal && !flags.quiet && !flags.json),
+      // Without O_NONBLOCK, opening a FIFO whose reader has gone would wait for another.
+      events_file_(
+          ::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)) {}
+
+void Console::print(const Printed& printed, const std::string& machine) {
+  events_.write(safe_for_terminal(printed.events));
+  const std::string output = safe_for_terminal(printed.output);
+  const std::string errors = safe_for_terminal(printed.errors);
+  if (output.empty() && errors.empty()) return;
+  show_bar("");
+  output_.write(output);
+  errors_.write(errors);
+  is_in_line_ = !(output + errors).ends_with('\n');
+  if (!machine.empty()) keep(output + errors, machine);
+}
+
+// A log that cannot be written is no reason to disturb the job.
+void Console::keep(const std::string& text, const std::string& machine) const {
+  ::mkdir(logs_.c_str(), 0777);
+  const net::Fd file(::open((logs_ + "/" + machine).c_str(),
+                            O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0666));
+  std::ignore = ::write(file.get(), text.data(), text.size());
+}
+
+// An unchanged bar is drawn again too, because a notice of the launcher may have erased it.
+void Console::show_bar(const std::string& line) {
+  if (!has_bar_ || is_in_line_ || (line == bar_ && (line.empty() || steady_now() < redraw_at_)))
+    return;
+  output_.write(line.empty() ? std::string(kEraseLine) : redrawn(line, STDOUT_FILENO));
+  bar_ = line;
+  redraw_at_ = steady_now() + seconds(1);
+}
+
+void Console::watch(std::vector<pollfd>& fds) const {
+  for (const WriteQueue* queue : {&output_, &errors_, &events_}) queue->watch(fds);
+}
+
+void Console::serve() {
+  for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->write();
+}
+
+void Console::drain() {
+  for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->drain();
+}
+
+}  // namespace hemiola::fleet

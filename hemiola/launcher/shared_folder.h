@@ -1,0 +1,33 @@
+// The launcher's side of --share: a snapshot of its working folder, as a pack (Listing). Machines
+// that join later thus get the same files, even if the user has gone on editing.
+#pragma once
+
+#include <deque>
+
+#include "hemiola/control/messages.h"
+#include "hemiola/net/socket.h"
+
+namespace hemiola::fleet {
+
+// Packs the working folder, without what .gitignore names, hidden files, links, virtual
+// environments, runs, and files that contain `token`. Returns lines that tell the user what is
+// shared. Throws Error.
+std::string pack_working_folder(const std::string& pack, const std::string& token);
+
+class SharedFolder {
+ public:
+  // Throws Error.
+  SharedFolder(const std::string& pack, const std::vector<std::string>& command);
+
+  const SharedJob& job() const { return job_; }
+  // Takes the next bytes from the first range. Returns nothing if that is not in the pack.
+  std::optional<Chunk> read(std::deque<PackRange>& ranges) const;
+
+ private:
+  std::optional<std::string> read(PackRange range) const;
+
+  const net::Fd pack_;
+  SharedJob job_;
+};
+
+}  // namespace hemiola::fleet

@@ -1,0 +1,139 @@
+// A folder travels from the launcher, or from a malicious one, to a machine's FolderCopy.
+#include "hemiola/launcher/shared_folder.h"
+
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+#include "hemiola/agent/folder_copy.h"
+#include "hemiola/core/random.h"
+#include "hemiola/unstable/core/hash.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/io/untrusted.h"
+
+namespace hemiola::fleet {
+namespace {
+
+class Sharing : public testing::Test {
+ protected:
+  using Files = std::map<std::string, std::string>;
+  using Path = std::filesystem::path;
+
+  ~Sharing() override { std::filesystem::current_path(directory_); }
+
+  void put(const std::string& name, const std::string& content) const {
+    std::filesystem::create_directories(Path(launcher_.path(name)).parent_path());
+    std::ofstream(launcher_.path(name)) << content;
+  }
+
+  static Files files_in(const Path& folder) {
+    Files files;
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
+      if (!entry.is_directory())
+        files[entry.path().lexically_relative(folder)] = read_regular_file(entry.path());
+    }
+    return files;
+  }
+
+  FolderCopy new_copy() const {
+    std::filesystem::current_path(machine_.path(""));
+    return FolderCopy("../job");
+  }
+
+  // Returns the machine's files. Each chunk is lost with its channel with the given probability.
+  Files share(double loss = 0) {
+    std::filesystem::current_path(launcher_.path(""));
+    pack_working_folder(launcher_.path(".pack"), "the token");
+    const SharedFolder shared(launcher_.path(".pack"), {"true"});
+    FolderCopy copy = new_copy();
+    Random random(1);
+    std::deque<PackRange> ranges;
+    const auto take = [&](const std::optional<Fetch>& fetch) {
+      if (fetch) ranges.assign(fetch->ranges.begin(), fetch->ranges.end());
+    };
+    received_ = 0;
+    for (take(copy.on_new_channel(shared.job())); !ranges.empty();) {
+      const Chunk chunk = shared.read(ranges).value();
+      const bool is_lost = random.chance(loss);
+      received_ += is_lost ? 0 : chunk.bytes.size();
+      take(is_lost ? copy.on_new_channel(shared.job()) : copy.on(chunk));
+    }
+    EXPECT_TRUE(copy.is_complete());
+    received_ -= shared.job().listing.bytes;
+    return files_in(copy.path());
+  }
+
+  const Path directory_ = std::filesystem::current_path();
+  const test::TempFolder launcher_, machine_;
+  uint64_t received_ = 0;  // of files
+};
+
+TEST_F(Sharing, Each_byte_is_sent_once_through_broken_channels_and_later_runs) {
+  Files files = {{"a", "1"}, {"empty", ""}, {"b/c/large", std::string(1'000'000, 'x')}};
+  for (const auto& [name, content] : files) put(name, content);
+  EXPECT_TRUE(share(0.5) == files);
+  EXPECT_EQ(received_, 1'000'001u);
+  put("a", files["a"] = "2");
+  EXPECT_TRUE(share() == files);
+  EXPECT_EQ(received_, 1u);
+
+  std::filesystem::remove_all(launcher_.path("b"));
+  put("b", "now a file");
+  EXPECT_EQ(share(), (Files{{"a", "2"}, {"b", "now a file"}, {"empty", ""}}));
+}
+
+TEST_F(Sharing, Hidden_files_links_runs_environments_and_tokens_stay_at_the_launcher) {
+  for (const char* name : {"train.py", ".env", "a/.ssh/key", "runs/train/1/model", "token",
+                           "old.token", "venv/pyvenv.cfg", "out/model", "__pycache__/a.pyc"})
+    put(name, "x");
+  put("out/lock", "0a1b2c3d\n");
+  put("start.sh", "HEMIOLA_TOKEN='the token' hemiola run");
+  std::filesystem::create_symlink(launcher_.path(".env"), launcher_.path("link"));
+  EXPECT_EQ(share(), (Files{{"train.py", "x"}}));
+}
+
+TEST_F(Sharing, A_folder_that_is_too_large_is_refused) {
+  put("data", "");
+  std::filesystem::resize_file(launcher_.path("data"), Listing::kMaxBytes + 1);
+  EXPECT_THROW(share(), Error);
+}
+
+TEST_F(Sharing, A_malicious_launcher_changes_nothing_outside_the_copy) {
+  put("precious", "old");
+  const auto offer = [&](const Listing::File& file) {
+    FolderCopy copy = new_copy();
+    std::error_code exists;  // as an earlier program may have left them
+    std::filesystem::create_symlink(launcher_.path(""), copy.path() + "/folder", exists);
+    std::filesystem::create_symlink(launcher_.path("precious"), copy.path() + "/file", exists);
+    const std::string listing = as_text(encode_message(Listing{{file}}));
+    copy.on_new_channel({{"true"}, {0, listing.size()}, hash_bytes(listing)});
+    copy.on({listing});
+    copy.on({"new"});
+    return copy.path();
+  };
+  for (const std::string& path : std::vector<std::string>{"../a",
+                                                          "a/../../b",
+                                                          launcher_.path("precious"),
+                                                          "folder/precious",
+                                                          "folder/new/a",
+                                                          "",
+                                                          ".",
+                                                          "a/",
+                                                          ".bashrc",
+                                                          "a/.git/config",
+                                                          "runs/.joined/a",
+                                                          "runs",
+                                                          {"a\0/b", 4}}) {
+    EXPECT_THROW(offer({path, 3, hash_bytes("new")}), Error) << path;
+  }
+  EXPECT_THROW(offer({"a", 3, hash_bytes("other")}), Error);
+  EXPECT_THROW(offer({"a", UINT64_MAX, 0}), Error);
+  const std::string copy = offer({"file", 3, hash_bytes("new")});
+  EXPECT_EQ(read_regular_file(copy + "/file"), "new");
+  EXPECT_EQ(files_in(launcher_.path("")), (Files{{"precious", "old"}}));
+  for (const auto& [name, content] : files_in(machine_.path("")))
+    EXPECT_TRUE(name.starts_with("runs/.shared/_._job-0")) << name;
+}
+
+}  // namespace
+}  // namespace hemiola::fleet
