@@ -2,6 +2,7 @@
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/tuple.h>
+#include <unistd.h>
 
 #include <cstdio>
 
@@ -58,7 +59,9 @@ void join_job(PythonWorker* self, const std::string& name, const std::string& sc
                            .settings = settings,
                            .folder = folder,
                            .resume = resume,
-                           .output = {.quiet = quiet, .events_file = events_file},
+                           .output = {.quiet = quiet,
+                                      .terminal = ::isatty(STDOUT_FILENO) == 1,
+                                      .events_file = events_file},
                            .handles_signals = handles_signals},
                     std::move(fetch_checkpoint), std::move(queues));
 }
@@ -81,12 +84,12 @@ nb::list history_of(Self self) {
 }
 
 // False in a process that has joined after the end of the job, where finish() must succeed too.
-bool leads_at_end(Run& run) {
+std::tuple<bool, bool> leads_and_writes_at_end(Run& run) {
   try {
-    return run.is_leader();
+    return {run.is_leader(), run.is_writer()};
   } catch (const Error& error) {
     if (error.code() != ErrorCode::job_over) throw;
-    return false;
+    return {false, false};
   }
 }
 
@@ -109,7 +112,8 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("id", [](Self self) { return self.call(std::mem_fn(&Run::id)); })
       .def("workers", [](Self self) { return self.call(std::mem_fn(&Run::workers)); })
       .def("is_leader", [](Self self) { return self.call(std::mem_fn(&Run::is_leader)); })
-      .def("leads_at_end", [](Self self) { return self.call(leads_at_end); })
+      .def("is_writer", [](Self self) { return self.call(std::mem_fn(&Run::is_writer)); })
+      .def("leads_and_writes_at_end", [](Self self) { return self.call(leads_and_writes_at_end); })
       .def("checkpoint", [](Self self) { self.call_for_effect(std::mem_fn(&Run::checkpoint)); })
       .def("save", [](Self self) { self.call_for_effect(std::mem_fn(&Run::save)); })
       .def("barrier", [](Self self) { self.call_for_effect(std::mem_fn(&Run::barrier)); })
@@ -256,6 +260,15 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker.def("step_totals", [](Self self) {
     const StepTotals totals = self.call([&](Run&) { return self.exact().totals(); });
     return nb::make_tuple(totals.examples, totals.weight, totals.values);
+  });
+  worker.def("copy_model_at_break", [](Self self, bool copies) {
+    self.call_for_effect([&](Run& run) { run.copy_model_at_break(copies); });
+  });
+  worker.def("show_progress_bar", [](Self self, bool shows) {
+    self.call_for_effect([&](Run& run) { run.events().show_progress_bar(shows); });
+  });
+  worker.def("erase_progress_bar", [](Self self) {
+    self.call_for_effect([](Run& run) { run.events().erase_progress_bar(); });
   });
   worker.def("is_on_device", [](Self self) {
     return self.call([&](Run&) { return self.exact().totals().is_on_device; });

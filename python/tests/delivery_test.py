@@ -9,7 +9,7 @@ from network import Network
 
 TRAINER = """
 import transformers_program as program
-trainer = program.make(max_steps=13, load_best_model_at_end=False)
+trainer = program.make(max_steps=13)
 trainer.train()
 trainer.save_model("final")
 trainer.save_state()

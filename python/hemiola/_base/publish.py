@@ -75,10 +75,10 @@ def deliver(path: str | os.PathLike) -> None:
 
 
 def follow(path: str | os.PathLike, wait: bool = True) -> None:
-    """Has this machine's agent upload a file or folder that the leader has written.
+    """Has this machine's agent upload a file or folder that the writer has written.
 
     Nothing happens without an agent, or if the launcher sees the files. The agent looks for
-    changes once more when the leader's process ends. Wait inside once(), so that the next leader
+    changes once more when the leader's process ends. Wait inside once(), so that the next writer
     writes the files again if this machine is lost first.
     """
     _ask_agent(b"follow", path, wait)

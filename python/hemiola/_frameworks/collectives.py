@@ -57,7 +57,7 @@ class Collectives:
             self.run.barrier()
 
     def once(self, action: Callable[[], object], needs_model: bool = True) -> None:
-        """Runs `action` on the leader, and again on the next leader if that one fails meanwhile."""
+        """Runs `action` on the writer, and again on the next writer if that one fails meanwhile."""
         if self.is_local:
             if self.is_writer:
                 action()
@@ -79,7 +79,7 @@ class Collectives:
 
     def _once_without_averaging(self, action: Callable[[], None]) -> None:
         while True:
-            runs_here = self.run._has_state and self.run.is_leader
+            runs_here = self.run._has_state and self.run.is_writer
             if runs_here:
                 action()
                 _exit.flush_output()

@@ -215,6 +215,12 @@ class StepLoop:
         """Undoes take() for a step that the framework has skipped, so that it is not counted."""
         self._index = self._taken_index
 
+    def finish(self) -> None:
+        """Closes the loop when training has ended without an exception, and takes a snapshot."""
+        self._run._stepper.end_step()
+        self._close_epoch()
+        self._run._engine.break_out_of(self._steps)
+
     def close(self) -> None:
         self._run._stepper.end_step()
         self._close_epoch()

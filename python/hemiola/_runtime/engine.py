@@ -193,12 +193,21 @@ class Engine:
             if self._worker and self.is_open:
                 self._worker.leave(number)
 
-    def settle_break(self) -> None:
-        """Writes the checkpoint of a certain `break`."""
-        self._left_loops.clear()
-        with self.postponing_errors():
-            if self._worker and self.is_open:
-                self._worker.log([])
+    def break_out_of(self, loop: Generator[Any, None, None]) -> None:
+        """For a certain `break`. Its checkpoint is written now, and so needs no copy of the model."""
+        try:
+            self._copy_model_at_break(False)
+            loop.close()
+            self._left_loops.clear()
+            with self.postponing_errors():
+                if self._worker and self.is_open:
+                    self._worker.log([])
+        finally:
+            self._copy_model_at_break(True)
+
+    def _copy_model_at_break(self, copies: bool) -> None:
+        if self._worker and self.is_open:
+            self._worker.copy_model_at_break(copies)
 
     @contextlib.contextmanager
     def postponing_errors(self) -> Iterator[None]:
@@ -227,6 +236,11 @@ class Engine:
         """The run's folder, or "" if this process does not know it."""
         worker = self._worker
         return worker.folder() if worker and self.is_open else self._folder
+
+    def erase_progress_bar(self) -> None:
+        """Unlike call(), it leaves postponed errors for the script."""
+        if self._worker and self.is_open:
+            self._worker.erase_progress_bar()
 
     def flush_events(self) -> None:
         if self._user_events:

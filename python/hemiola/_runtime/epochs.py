@@ -5,8 +5,11 @@ import inspect
 import sys
 from collections.abc import Callable, Generator
 from types import FrameType
+from typing import TypeVar
 
 from .engine import Engine
+
+T = TypeVar("T")
 
 
 def is_at_break(frame: FrameType | None) -> bool:
@@ -14,10 +17,24 @@ def is_at_break(frame: FrameType | None) -> bool:
 
     If this misses a break, the checkpoint merely waits for the script's next call.
     """
-    while frame and frame.f_code.co_flags & inspect.CO_GENERATOR:  # such as a progress bar's
+    # Generators in between may be those of a progress bar.
+    while frame and (frame.f_code.co_flags & inspect.CO_GENERATOR
+                     or frame.f_code is Engine.break_out_of.__code__):
         frame = frame.f_back
     return frame is not None and (
         dis.opname[frame.f_code.co_code[frame.f_lasti]] in ("POP_TOP", "POP_ITER"))
+
+
+def noticing_break(engine: Engine, loop: Generator[T, None, None]) -> Generator[T, None, None]:
+    try:
+        for item in loop:  # noqa: UP028 (`yield from` would close the loop before we can look)
+            yield item
+    except GeneratorExit:
+        if is_at_break(sys._getframe()):
+            engine.break_out_of(loop)
+        raise
+    finally:
+        loop.close()
 
 
 class Epochs:
@@ -36,9 +53,4 @@ class Epochs:
         return self._count
 
     def __iter__(self) -> Generator[int, None, None]:
-        try:
-            yield from self._loop(self._count)
-        except GeneratorExit:
-            if is_at_break(sys._getframe()):
-                self._engine.settle_break()
-            raise
+        return noticing_break(self._engine, self._loop(self._count))

@@ -114,7 +114,8 @@ class Run:
         self._facts: Mapping[str, float] = {}
         self._trackers: list[Tracker] = []
         self._result: Result | None = None
-        self._was_leader = False
+        self._was_leader = self._was_writer = False
+        self._engine.call("show_progress_bar", False)  # until a loop knows the script has none
         _exit.end_with_script(self._end)
         # The engine raises this signal when the program seems to hang. The handler needs no GIL.
         faulthandler.register(signal.SIGRTMAX - 1, file=2)
@@ -355,7 +356,7 @@ class Run:
         return self._engine.call("owned_keys", number_of(table, self._engine))
 
     def once(self, function: Callable[[], object]) -> None:
-        """One worker calls `function` while the others wait. If its node fails, another does.
+        """The writer calls `function` while the others wait. If its node fails, another does.
 
         If it fails on a full disk, it is called again for up to cluster.patience_s.
         """
@@ -429,7 +430,9 @@ class Run:
     def _finish(self, exit: BaseException | None = None) -> Result:
         if self._result is None:
             try:
-                self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
+                if self._engine.is_open:
+                    self._was_leader, self._was_writer = self._engine.call(
+                        "leads_and_writes_at_end")
                 result = Result(*self._engine.call("finish"))
             except Error as error:  # such as a loop that is still open
                 self._engine.close(exit or error)  # sys.exit(0) in a step fails only this node
@@ -469,7 +472,8 @@ class Run:
     def plot(self, /, **metrics: SupportsFloat) -> None:
         """Adds points to the learning curves in the run's report, for example after every step.
 
-        Unlike log(), it changes neither the history nor the result. Only the leader's values count.
+        Unlike log(), it changes neither the history nor the result. Only the values of the leader
+        and of the writer count.
         """
         self._report("plot", metrics)
 
@@ -488,7 +492,7 @@ class Run:
     def _report(self, method: str, metrics: Mapping[str, SupportsFloat]) -> None:
         numbers = {name: _means.number(value) for name, value in metrics.items()}
         self._engine.call(method, list(numbers.items()))
-        if self._trackers and self._has_state and self.is_leader:
+        if self._trackers and self._has_state and self.is_writer:
             for tracker in self._trackers:
                 tracker.write(numbers, self._tracker_step())
 
@@ -507,6 +511,14 @@ class Run:
     def is_leader(self) -> bool:
         """Whether this worker's node is the leader now. If it fails, another takes over."""
         return self._engine.call("is_leader") if self._engine.is_open else self._was_leader
+
+    @property
+    def is_writer(self) -> bool:
+        """Whether this worker runs once() now.
+
+        It is on the launcher's machine if the job has a node there, and otherwise the leader.
+        """
+        return self._engine.call("is_writer") if self._engine.is_open else self._was_writer
 
     @property
     def averages(self) -> bool:

@@ -1,5 +1,7 @@
 """Accelerate as in a single process, except for the training data, backward() and the output."""
 
+import re
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, NoReturn
@@ -40,12 +42,14 @@ class Accelerator(SingleWriter):
 
     Attributes:
         run: The hemiola.torch.Run, from the call of epochs() on.
-        step_loss: The mean loss of the last step that this process has seen, or None. After a local
-            step it covers only this node's micro-batches.
     """
 
     run: hemiola_torch.Run | None = None
-    step_loss: float | None = None
+    _step_loss: float | None = None
+    _knows_of_step_loss = False  # the script has read it, or has been told to
+    _has_missed_batches = False  # other nodes have computed some
+    _batches_of_step = 0  # that this node has computed
+    _last_loss: torch.Tensor | None = None
 
     def __init__(self, *arguments: Any, scheme: str = "exact", compress: str | None = None,
                  join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
@@ -72,6 +76,15 @@ class Accelerator(SingleWriter):
             count = whole_number(count, "the number of epochs", most=2**31 - 1)
         training = self._training or self._join()
         return Epochs(training.run._engine, training.epochs, count)
+
+    @property
+    def step_loss(self) -> float | None:
+        """The mean loss of the last step that this process has seen, or None.
+
+        After a local step it covers only this node's micro-batches.
+        """
+        self._knows_of_step_loss = True
+        return self._step_loss
 
     @property
     def steps_done(self) -> int:
@@ -117,9 +130,29 @@ class Accelerator(SingleWriter):
         scaled = loss * (len(iterations.step) / self.gradient_accumulation_steps)
         if self.scaler:
             scaled = self.scaler.scale(scaled)
+        self._last_loss = loss.detach()
+        self._batches_of_step += 1
         iterations.backward(loss, lambda: scaled.backward(**options))
         if iterations.is_complete:
-            self.step_loss = iterations.step.loss
+            self._step_loss = iterations.step.loss
+            self._has_missed_batches |= self._batches_of_step < len(iterations.step)
+            self._batches_of_step = 0
+
+    def log(self, values: dict[str, Any], *arguments: Any, **options: Any) -> None:
+        """Logs as usual. The numbers also become curves in the run's report."""
+        for name, value in values.items():
+            is_last_loss = (self._last_loss is not None and isinstance(value, float)
+                            and self._has_missed_batches and value == self._last_loss.mean().item())
+            if re.fullmatch(r"(train\w*[/_])?loss", name) and not is_last_loss:
+                self._warn_of_own_sum(f"the logged {name}")
+        super().log(values, *arguments, **options)
+
+    def _warn_of_own_sum(self, what: str) -> None:
+        if self._has_missed_batches and not self._knows_of_step_loss:
+            self._knows_of_step_loss = True
+            warnings.warn(f"{what} covers only this node's micro-batches, so a sum over iterations "
+                          "is too small; use accelerator.step_loss, the mean of the whole step",
+                          stacklevel=3)
 
     def clip_grad_norm_(self, *arguments: Any, **options: Any) -> Any:
         if self._training and self._training.run._stepper.rows:
@@ -127,18 +160,21 @@ class Accelerator(SingleWriter):
         return super().clip_grad_norm_(*arguments, **options)
 
     def gather(self, tensor: Any) -> Any:
-        """Returns the leader's values, so that all nodes decide alike even if they round otherwise.
+        """Returns the writer's values, so that all nodes decide alike even if they round otherwise.
 
         Values of a training iteration, and tensors of more than 2 MiB, are returned as they are.
         """
         training = self._training
-        if not training or (training.iterations and not training.iterations.is_evaluating):
+        if not training:
+            return tensor
+        if training.iterations and not training.iterations.is_evaluating:
+            self._warn_of_own_sum("gather() in a training iteration")
             return tensor
 
         def from_leader(own: torch.Tensor) -> torch.Tensor:
             with suppress(NotShareable):
                 while True:
-                    held = {0: own} if training.main_process.is_leader() else {}
+                    held = {0: own} if training.main_process.is_writer() else {}
                     if received := training.collectives.exchange(held, 1):
                         return received[0].to(own.device)
             return own

@@ -27,10 +27,10 @@ class SingleWriter(accelerate.Accelerator):
 
     @property
     def is_main_process(self) -> bool:
-        """True on the leader, and before epochs() in every process.
+        """True on the writer (Run.is_writer), and before epochs() in every process.
 
         Outside the loop over the training data, all nodes must ask. The others then wait for the
-        leader, and if it fails, its successor gets True and so repeats the block.
+        writer, and if it fails, its successor gets True and so repeats the block.
         """
         if not self._training:
             return True
@@ -49,7 +49,7 @@ class SingleWriter(accelerate.Accelerator):
     on_local_main_process = on_last_process = on_main_process
 
     def print(self, *arguments: Any, **options: Any) -> None:
-        if not self._training or self._training.main_process.is_leader():
+        if not self._training or self._training.main_process.is_writer():
             super().print(*arguments, **options)
 
     def init_trackers(self, project_name: str, config: dict[str, Any] | None = None,

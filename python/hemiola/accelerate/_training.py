@@ -74,6 +74,7 @@ class Training:
         try:
             for iterations in self._steps(number):
                 self.iterations = iterations
+                self.run._progress_bars.choose(iterations.step.number)
                 for batch in iterations:
                     self.main_process.begin_iteration()
                     yield send_to_device(batch, device, non_blocking) if device else batch
@@ -108,6 +109,7 @@ class Training:
                         "it only after backward(), when accelerator.steps_done has changed, and "
                         "not by a count of iterations, which differs between the nodes")
         self._pass_number = self.iterations = None
+        self.run._progress_bars.erase()
         with closing(self._loop):
             self.main_process.end_pass()
 

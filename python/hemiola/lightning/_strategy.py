@@ -94,7 +94,8 @@ class _BeforeCallbacks(pl.Callback):
     def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         trainer.strategy._before_first_step.close()
         trainer.strategy._collectives.average_models()
-        trainer.strategy._leave_loop()  # it takes the last snapshot
+        trainer.strategy._loop.finish()
+        trainer.strategy._leave_loop()
 
 
 def _leave_signals_to_hemiola() -> None:
@@ -107,7 +108,8 @@ class Strategy(SingleDeviceStrategy):
     Args:
         device: The one device of this process. With devices=1 the default is
             hemiola.torch.device().
-        seed: Decides the order of the data, augmentation and dropout.
+        seed: Decides the order of the data, augmentation and dropout. The default is that of
+            seed_everything(), or else 1.
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
         compress: "quantise(8)" or "quantise(4)" sends fewer bytes, as in hemiola.torch.join().
         options: Further arguments of hemiola.torch.join(), such as `folder` or `on_event`.
@@ -118,7 +120,7 @@ class Strategy(SingleDeviceStrategy):
 
     strategy_name = "hemiola"
 
-    def __init__(self, device: str | torch.device | None = None, seed: int = 1, *,
+    def __init__(self, device: str | torch.device | None = None, seed: int | None = None, *,
                  scheme: str = "exact", compress: str | None = None, **options: Any) -> None:
         super().__init__(device or "cpu")
         self.run: hemiola_torch.Run | None = None
@@ -197,7 +199,7 @@ class Strategy(SingleDeviceStrategy):
             self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))
         _loggers.share_between_nodes(trainer, self._collectives)
         self._validation = SharedValidation(trainer, self._collectives)
-        self._loop = StepLoop(self.run, trainer.train_dataloader.loader, seed=self._seed,
+        self._loop = StepLoop(self.run, trainer.train_dataloader.loader, seed=self.run._seed,
                               batches_per_epoch=trainer.num_training_batches,
                               accumulation=trainer.accumulate_grad_batches,
                               max_steps=_state.max_steps(trainer))
@@ -215,6 +217,7 @@ class Strategy(SingleDeviceStrategy):
         for callback in trainer.callbacks:
             if isinstance(callback, ProgressBar) and not self.run.is_leader:
                 callback.disable()
+                self.run._engine.call("show_progress_bar", True)  # should it become the leader
 
     def _progress(self) -> list[Any]:
         return [_state.progress(self.lightning_module.trainer), self._values.known,

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 import torch
 
 from .._core import Error
+from .._runtime.epochs import noticing_break
 from ._data.stream import Batching, Stream, StreamPass, is_stream
 from ._loader import Loader, LoaderOptions, Pass, Step
 from ._refusals import check_at_least
@@ -57,6 +58,9 @@ class ExactLoader(Loader):
         self._has_checked_size = False
 
     def __iter__(self) -> Generator[Step, None, None]:
+        return noticing_break(self._run._engine, self._steps_of_loop())
+
+    def _steps_of_loop(self) -> Generator[Step, None, None]:
         data, count = None, len(self)
         try:
             with closing(self._indices(count)) as indices:
@@ -68,6 +72,7 @@ class ExactLoader(Loader):
                         self._run._random_state.restore()
                     yield from self._take(self._step(data, index))
         finally:
+            self._run._progress_bars.erase()
             if data:
                 data.close()
 
@@ -78,6 +83,7 @@ class ExactLoader(Loader):
 
     def _step(self, data: PassData, index: int) -> Step:
         step = ExactStep(self._stepper, self._run._random_state, data, index)
+        self._run._progress_bars.choose(step.number)
         if not self._has_checked_size:
             self._has_checked_size = True
             examples, nodes = self.batch_size or step.examples, self._run.workers
@@ -123,7 +129,7 @@ class CursorLoader(ExactLoader):
             raise TypeError("the loader of a stream has a length only if it is given steps=")
         return self._steps
 
-    def __iter__(self) -> Generator[Step, None, None]:
+    def _steps_of_loop(self) -> Generator[Step, None, None]:
         try:
             with closing(self._indices(self._steps or MAX_STEPS)) as indices:
                 for index in indices:
@@ -133,8 +139,10 @@ class CursorLoader(ExactLoader):
                     if ends_pass and not self._steps:
                         # The engine averages local steps only at the end of a loop of known length.
                         self._run.barrier()
+                        self._run._engine.break_out_of(indices)
                         return
         finally:
+            self._run._progress_bars.erase()
             self._close_pass()
 
     def _take_next(self, index: int) -> Generator[Step, None, bool]:

@@ -18,6 +18,7 @@ from ._data.stream import has_indices
 from ._devices.hashes import combine_hashes
 from ._loader import Collate, Loader, LoaderOptions, load_examples
 from ._parameters import FrozenParameters
+from ._progress_bars import ProgressBars
 from ._refusals import check_indexed_dataset
 from ._safetensors import model_file_parts
 from ._seeds import SharedRandomState
@@ -37,6 +38,7 @@ class Run(_run.Run, abc.ABC):
         super().__init__(seed=seed, **options)
         self._seed: int = self._engine.call("seed")  # the launcher may have set another
         self._random_state = SharedRandomState(self._seed)
+        self._progress_bars = ProgressBars(self)
 
     def loader(self, dataset: Any, batch_size: int | None = None,
                micro_batch_size: int | None = None, *, shuffle: bool | None = None,

@@ -19,7 +19,6 @@ from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints
 
 from .._base.paths import ANY_NAME, may_adopt
 from .._base.publish import follow, staging_folder, withdraw
-from .._core import Error
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
 from .._runtime import trackers
@@ -158,9 +157,12 @@ class SingleWriter:
                 withdraw(os.path.join(output_dir, checkpoint))
 
         self._collectives.once(write)
-        if self.args.load_best_model_at_end and name not in os.listdir(output_dir):
-            raise Error(f"this node does not see {name} in {output_dir}, but all nodes must share "
-                        "output_dir for load_best_model_at_end; use a shared file system")
+        if self.args.load_best_model_at_end and best_step == self.state.global_step:
+            self._best_weights.keep(self._weights())
+
+    def _weights(self) -> dict[str, Any]:
+        """The tensors of the model that training changes."""
+        return self.run._stepper._state._model_tensors()
 
     def _confine_best_checkpoint(self, saved: dict[str, Any]) -> None:
         """Trainer loads the model in the folder that these saved fields of its state name."""

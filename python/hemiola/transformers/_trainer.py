@@ -34,6 +34,7 @@ from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_train_loader
+from ._best_weights import BestWeights
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
 from ._refusals import check_arguments, check_class, check_no_carried_state
@@ -91,6 +92,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         _use_own_device(args)
         super().__init__(model, args, *others, **options)
         self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
+        self._best_weights = BestWeights(self.args.output_dir)
         self._micro_batches_computed = 0
         self._loop: StepLoop | None = None
         self._tally = Tally(self.args.logging_nan_inf_filter)
@@ -280,10 +282,13 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _finalize_training(self, trial: Any, num_train_samples: int, start_time: float) -> Any:
         self._add_up_tallies()
         self._collectives.average_models()
-        self._loop.close()  # it takes the last snapshot
+        self._loop.finish()
         self._remove_all_but_best_checkpoint()
         # Hide the checkpoints from Trainer's own removal, which raises if the best one is missing.
-        with patch_attributes(self, _get_output_dir=lambda trial: os.devnull):
+        replaced: dict[str, Any] = {"_get_output_dir": lambda trial: os.devnull}
+        if self._best_weights.tensors:  # otherwise the best is that of resume_from_checkpoint
+            replaced["_load_best_model"] = lambda: self._best_weights.copy_into(self._weights())
+        with patch_attributes(self, **replaced):
             return super()._finalize_training(trial, num_train_samples, self._start_time)
 
     def _stateful_callbacks(self) -> list[Any]:
@@ -310,8 +315,9 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             only_known(attributes, callback.state().get("attributes", {}))
 
     def _history(self) -> list[Any]:
-        return [self.state.log_history, time.time() - self._start_time]
+        return [self.state.log_history, time.time() - self._start_time, self._best_weights.tensors]
 
     def _restore_history(self, history: list[Any]) -> None:
-        self.state.log_history, seconds = history
+        self.state.log_history, seconds, *best = history  # version 0.3 had no best weights
+        self._best_weights.keep(best[0] if best else {})
         self._start_time = time.time() - seconds

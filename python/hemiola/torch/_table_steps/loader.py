@@ -119,6 +119,7 @@ class TableLoader(Loader):
             for block in blocks:
                 first = block.start // self.batch_size
                 yield from self._steps_of_block(data, range(len(self))[first:first + per_block])
+        run._progress_bars.erase()
         self._end_pass()
 
     def _steps_of_block(self, data: _TablePass, batches: range) -> Iterator[Step]:
@@ -129,6 +130,7 @@ class TableLoader(Loader):
         progress.begin_block(len(shares))
         for share, micro_batches in zip(shares, self._prefetched(data.load_shares(shares))):
             progress.begin_step()
+            run._progress_bars.choose(steps_done=0)  # a script's bar counts only its own steps
             prepare_schedules(training.schedules, progress.index)
             step = _TableStep(training, data, share, micro_batches)
             try:

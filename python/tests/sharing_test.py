@@ -1,0 +1,195 @@
+"""A machine joins with an address and nothing else, and the launcher says what it does."""
+
+import contextlib
+import json
+import os
+import pty
+import re
+import secrets
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import fleet_program
+import pytest
+from conftest import COMMAND, ROOT, wait_until
+from fleets import ENVIRONMENT, PORT, Fleet, exit_codes, notes
+from network import Network, needs
+
+IGNORED = "*.log\n!keep.log\n/top\nbuild/\ndocs/**/*.tmp\nc?che\n[xy].bin\n\\#odd\na/**\n# own\n"
+FILES = ("train.py a.log keep.log top sub/top sub/b.log sub/keep.log build/x sub/build docs/x.tmp "
+         "docs/d/e/x.tmp sub/docs/x.tmp cache/x x.bin z.bin #odd a/b/c sub/a/b sub/own sub/d/own "
+         "own secret sub/mine.log").split()
+BAR = """
+import time, hemiola.torch, torch
+model = torch.nn.Linear(1, 1)
+run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+for step in run.loader(torch.ones(1, 1), 1, 1, steps=10_000):
+    for x in step:
+        model(x).backward()
+        time.sleep(0.05)
+"""
+
+
+@pytest.fixture
+def network():
+    with contextlib.closing(Network()) as network:
+        yield network
+    for log in sorted(Path().glob("*.log")):
+        print(f"---- {log}\n{log.read_text()}")
+
+
+def ask(fleet, *words):
+    return subprocess.run([*fleet.home.enter, *COMMAND, *words], capture_output=True, text=True)
+
+
+def states(fleet):
+    status = json.loads(ask(fleet, "status", "run", "--json").stdout or '{"machines": []}')
+    return {machine["name"]: machine["state"] for machine in status["machines"]}
+
+
+@contextlib.contextmanager
+def sharing(*command):
+    """Shares the folder `project` on this machine, and yields a function that joins."""
+    variables = os.environ | {"HEMIOLA_TOKEN": secrets.token_hex()}
+    with subprocess.Popen([*COMMAND, "run", "--listen=127.0.0.1:0", "-n", "0", "--share", *command],
+                          cwd="project", env=variables, stderr=subprocess.PIPE,
+                          text=True) as launcher:
+        try:
+            address = next(line for line in launcher.stderr if "hemiola join" in line).split()[-1]
+            yield lambda *options, **more: subprocess.run(
+                [*COMMAND, "join", address, *options], env=variables, capture_output=True,
+                text=True, **more)
+        finally:
+            launcher.terminate()
+
+
+def test_the_shared_files_are_those_that_git_does_not_ignore():
+    needs("git")
+    for name in FILES:
+        Path("project", name).parent.mkdir(parents=True, exist_ok=True)
+        Path("project", name).touch()
+    Path(".gitignore").write_text("secret\n")
+    Path("project/.gitignore").write_text(IGNORED)
+    Path("project/sub/.gitignore").write_text("/own\n!mine.log\n")
+    subprocess.run(["git", "init", "--quiet"], check=True)
+    listed = subprocess.check_output(
+        ["git", "ls-files", "--others", "--exclude-per-directory=.gitignore"], cwd="project",
+        text=True).split()
+    with sharing("true") as join:
+        join("--yes")
+    copy = Path("runs/.shared/true-0")
+    assert ({str(path.relative_to(copy)) for path in copy.rglob("*") if path.is_file()
+             and "runs" not in path.relative_to(copy).parts}
+            == {name for name in listed if ".gitignore" not in name} != set(FILES))
+
+
+def test_a_shared_command_runs_only_with_consent():
+    os.mkdir("project")
+    with sharing("touch", os.path.abspath("ran")) as join:
+        for answer in "", "\n", "no\n":
+            refused = join(input=answer)
+            assert refused.returncode == 1 and "touch /" in refused.stderr
+            assert not Path("ran").exists()
+        join(input="y\n")
+        assert Path("ran").exists()
+
+
+@pytest.mark.parametrize("environment", ["present", "uv"])
+def test_a_machine_behind_nat_needs_only_an_empty_folder(network, environment, monkeypatch):
+    fleet, machine = Fleet(network.public("launcher")), network.behind_nat("b")
+    shutil.copy(fleet_program.__file__, fleet.home.disk / "train.py")
+    runner = [sys.executable]
+    if environment == "uv":  # the machines have no index, so the project has all wheels
+        uv = str(ROOT / "build/env/uv/bin/uv")
+        subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--dest",
+                        fleet.home.disk / "wheels", *ROOT.glob("build/dist/*.whl")], check=True)
+        (fleet.home.disk / "pyproject.toml").write_text(
+            '[project]\nname = "job"\nversion = "1"\ndependencies = ["hemiola"]\n'
+            '[tool.uv]\nno-index = true\nfind-links = ["wheels"]\n')
+        monkeypatch.setitem(ENVIRONMENT, "UV_PYTHON", os.path.realpath(sys.executable))
+        monkeypatch.setitem(ENVIRONMENT, "UV_NO_CACHE", "1")
+        runner = [uv, "run"]
+    fleet.launcher = fleet.start(fleet.home, "run", f"--listen={PORT}", "--share", "--out=run",
+                                 *runner, "train.py", fleet.mode, os.getcwd())
+    fleet.wait_for_training(fleet.home)
+    (fleet.home.disk / "train.py").rename(fleet.home.disk / "edited.py")
+    agent = fleet.start(machine, "join", f"{fleet.home.address}:{PORT}", "--yes")
+    fleet.wait_for_training(machine)
+    fleet.finish(agent)
+
+
+def test_the_status_follows_a_join_a_loss_and_a_leave_and_the_logs_are_kept(network):
+    fleet = Fleet(network.public("launcher"))
+    a, b, c = map(network.public, "abc")
+    fleet.listen("checkpoint.every=1s", "cluster.silence_limit_s=8")
+    fleet.wait_until(lambda: "waiting for machines" in ask(fleet, "status", "run").stdout)
+    (c.disk / "loading").touch()
+    agents = [fleet.add(a), fleet.add(b), fleet.join(c)]
+    fleet.wait_until(lambda: states(fleet) == {"a": "training", "b": "training", "c": "starting"})
+
+    def is_complete():
+        status = json.loads(ask(fleet, "status", "run", "--json").stdout)
+        shares = [machine["share"] or 0 for machine in status["machines"]]
+        return status["step"] and status["checkpoint_age_seconds"] and min(shares[:2]) > 0
+
+    fleet.wait_until(is_complete)
+    assert "\x1b" not in ask(fleet, "status", "run").stdout
+    assert ask(fleet, "leave", "--out=run", "nobody").returncode == 1
+    assert ask(fleet, "leave", "--out=run", "a").returncode == 0
+    assert exit_codes(agents[0]) == [130]
+    c.vanish()
+    fleet.wait_until(lambda: states(fleet) == {"a": "left", "b": "training", "c": "lost"})
+    fleet.finish(agents[1])
+    assert ask(fleet, "status", "run").returncode == 1
+    assert "epoch 1 " in ask(fleet, "logs", "run", "a").stdout
+    assert "epoch 1 " not in ask(fleet, "logs", "run", "b").stdout
+    assert "result:" in ask(fleet, "logs", "run", "b").stdout
+
+
+def test_the_launcher_draws_the_progress_of_a_remote_leader(network):
+    fleet = Fleet(network.public("launcher"))
+    fleet._program = [sys.executable, "-c", BAR]
+    terminal, its_end = pty.openpty()
+    fleet.launcher = subprocess.Popen(
+        [*fleet.home.enter, *COMMAND, "run", f"--listen={PORT}", "-n", "0", "--out=run",
+         *fleet._program], stdout=its_end, stderr=its_end,
+        env=ENVIRONMENT | {"HEMIOLA_TOKEN": fleet.token})
+    os.close(its_end)
+    agent = fleet.join(network.public("a"))
+    wait_until(lambda: re.search(rb"\r[^\r\n]*step \d+", os.read(terminal, 65536)))
+    assert b"\r" not in Path("a.log").read_bytes()
+    agent.terminate()
+    fleet.launcher.terminate()
+    exit_codes(agent, fleet.launcher)
+
+
+def test_the_launchers_node_writes_the_result_although_another_leads(network):
+    fleet = Fleet(network.public("launcher"))
+    (fleet.home.disk / "model.safetensors").write_text("an earlier model")
+    fleet.launch(f"--listen={PORT}")
+    fleet.wait_for_training(fleet.home)
+    node = int(notes("processes")[-1].split(",")[0])
+    agent = fleet.add(network.public("b"))
+    os.kill(node, 9)
+    fleet.wait_for_training(fleet.home)
+    fleet.finish(agent)
+    assert not (fleet.run / "files").exists()
+
+
+def test_an_older_file_does_not_pass_for_the_result_of_another_machine(network):
+    fleet = Fleet(network.public("launcher"))
+    (fleet.home.disk / "model.safetensors").write_text("an earlier model")
+    Path("finish").touch()
+    fleet.listen()
+    assert exit_codes(fleet.launcher, fleet.join(network.public("a"))) == [1, 1]
+    assert "run/files/model.safetensors" in Path("launcher.log").read_text()
+    assert (fleet.home.disk / "model.safetensors").read_text() == "an earlier model"
+
+
+def test_a_machine_keeps_its_own_number_of_threads(network):
+    fleet, machine = Fleet(network.public("launcher")), network.public("a")
+    machine.enter += ["OMP_NUM_THREADS=2"]
+    fleet.run_script(machine, "import os; print('threads:', os.environ['OMP_NUM_THREADS'])")
+    assert re.search(r"(?s)the last bits.*threads: 2", Path("launcher.log").read_text())
