@@ -187,6 +187,7 @@ std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_t
                                                             bool will_rebalance, Instant now,
                                                             Outbox& out) {
   for (auto& [sample, time] : work_.take_samples()) {
+    if (options_.has_steps) break;  // its passes only evaluate
     sample.is_untypical = will_rebalance;
     standbys_.on_step(sample, time);
   }

@@ -68,6 +68,8 @@ def exact_steps():
                     gradient *= float(factor)
                 exact.contribute([gradient], 1)
             weights += exact.result(0)
+        if Path(sys.argv[2], "evaluates").exists():
+            list(run.blocks(2, 1))
     model["weights"] = weights
     run.save("model.safetensors")
 

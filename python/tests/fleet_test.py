@@ -519,6 +519,16 @@ def add_standby(network, fleet, obstacle):
     return machine, agent
 
 
+def test_a_machine_is_tried_although_the_job_loops_over_blocks_after_every_second_step(network,
+                                                                                      fleet):
+    a, b = network.public("a"), network.public("b")
+    Path("evaluates").touch()
+    fleet.listen("cluster.admit=helpful")
+    agents = [fleet.add(a), fleet.join(b)]
+    fleet.wait_until(lambda: fleet.events("machine_judged", machine="b"))
+    fleet.finish(*agents)
+
+
 def test_a_machine_that_does_not_help_leaves_after_its_trial_and_waits(network, fleet):
     fleet.listen("cluster.admit=helpful")
     member = fleet.add(network.public("member"))
