@@ -20,7 +20,11 @@ TEST(FleetMessages, Only_a_whole_message_of_this_version_is_decoded) {
       Chunk{"bytes"},
       Answer{1, true, "error"},
       SavedAttempt{1, "startup", 2, membership, {{3, "host"}}},
-      HostSetup{"token", "key", "name"}};
+      HostSetup{"token", "key", "name"},
+      Listing{{{"a/b", 1, 2, true}}},
+      Fetch{{{1, 2}}},
+      Departure{},
+      JobProgress{{.loss = 0.5, .step = 3}, true, {{1, 0.5, 1e6, "why"}}}};
   static_assert(std::extent_v<decltype(examples)> == std::variant_size_v<Message>);
   for (const Message& message : examples) {
     SCOPED_TRACE(message.index());
