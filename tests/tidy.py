@@ -39,7 +39,7 @@ ENGINE_LAYERS = {
     "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
                 "steps", "record", "events", "storage", "config", "control"],
     "agent": ["core", "io", "net", "cluster", "storage", "config", "control"],
-    "launcher": ["core", "io", "net", "cluster", "record", "storage", "config", "control",
+    "launcher": ["core", "io", "net", "cluster", "record", "events", "storage", "config", "control",
                  "runtime", "agent"],
     "api": ["core", "storage"],
 }
@@ -92,6 +92,7 @@ HEAVY_HEADERS = ["CLI/", "toml++/", "spdlog/"]
 EXCEPTIONS = {
     "apps/cli/program.cc": "the whole program: tests/cli/command_line_test.py",
     "apps/cli/training_commands.cc": "complete commands: tests/cli",
+    "apps/cli/watching.cc": "needs a running job: python/tests/sharing_test.py",
     "apps/data/options.cc": "settings: job/job_test.cc",
     "apps/models/list.cc": "the list of models: job/job_test.cc",
     "apps/models/model.cc": "one function that job/load_vectors_test.cc uses",
@@ -131,6 +132,9 @@ EXCEPTIONS = {
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",
     "hemiola/agent/agent.cc": "needs real processes: python/tests/fleet_test.py",
+    "hemiola/agent/folder_copy.cc": "tested with its sender: launcher/shared_folder_test.cc",
+    "hemiola/launcher/console.cc": "needs a terminal: python/tests/sharing_test.py",
+    "hemiola/launcher/ignore_rules.cc": "compared with git: python/tests/sharing_test.py",
     "hemiola/launcher/fleet.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/launcher/hosts.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/agent/join.cc": "needs real processes: python/tests/fleet_test.py",

@@ -38,7 +38,7 @@ class Model(nn.Module):
         self.items = hemiola.torch.Embedding("items", 8, rows=ITEMS, init=hemiola.normal(1))
         self.top = nn.Sequential(nn.Linear(8, 8), nn.Dropout(0.1))
 
-    def forward(self, ids, labels, negatives=torch.arange(ITEMS)):
+    def forward(self, ids, labels, negatives=torch.arange(ITEMS)):  # noqa: B008
         vectors = self.top(torch.cat([self.first(ids[:, 0]), self.others(ids[:, 1:])], dim=1))
         scores = vectors @ self.items(negatives).T
         return {"loss": (scores.logsumexp(1) - (vectors * self.items(labels)).sum(1)).mean()}

@@ -113,7 +113,8 @@ def test_a_built_in_model_trains_and_resumes_without_a_shared_disk(on_own_disk):
     assert len(hm.load("r").vectors()[0]) == 400 + 300  # users and items
 
 
-def test_the_output_and_the_files_of_a_script_arrive_without_a_shared_disk(on_own_disk):
+@pytest.mark.parametrize("shares", [False, True])
+def test_the_output_and_the_files_of_a_script_arrive_without_a_shared_disk(on_own_disk, shares):
     script = write_script("""
         import hemiola as hm
         import numpy as np
@@ -123,7 +124,8 @@ def test_the_output_and_the_files_of_a_script_arrive_without_a_shared_disk(on_ow
             print(f"hello from {run.id}")
             run.save("model.safetensors")
     """)
-    output = on_own_disk("run", "-n2", "--on=ray", "python", os.path.abspath(script))
+    command = ["--share", "python", script] if shares else ["python", os.path.abspath(script)]
+    output = on_own_disk("run", "-n2", "--on=ray", *command)
     assert [output.count(f"hello from {node}") for node in (0, 1)] == [1, 1]
     assert Path("runs/train/1/files/model.safetensors").exists()
 

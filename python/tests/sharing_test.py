@@ -6,6 +6,7 @@ import os
 import pty
 import re
 import secrets
+import shlex
 import shutil
 import subprocess
 import sys
@@ -193,3 +194,15 @@ def test_a_machine_keeps_its_own_number_of_threads(network):
     machine.enter += ["OMP_NUM_THREADS=2"]
     fleet.run_script(machine, "import os; print('threads:', os.environ['OMP_NUM_THREADS'])")
     assert re.search(r"(?s)the last bits.*threads: 2", Path("launcher.log").read_text())
+
+
+def test_hosts_get_the_folder_too(network):
+    fleet, host = Fleet(network.public("launcher")), network.public("a")
+    shutil.copy(fleet_program.__file__, fleet.home.disk / "train.py")
+    Path("ssh").write_text(f'#!/bin/sh\nexec {shlex.join(host.enter)} sh -c "$2"\n')
+    Path("ssh").chmod(0o755)
+    fleet.launcher = fleet.start(fleet.home, "run", f"--hosts={host.address}", "--share",
+                                 f"--ssh={os.path.abspath('ssh')}", "--out=run", sys.executable,
+                                 "train.py", fleet.mode, os.getcwd())
+    fleet.wait_for_training(host)
+    fleet.finish()

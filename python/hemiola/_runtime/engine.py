@@ -194,7 +194,7 @@ class Engine:
                 self._worker.leave(number)
 
     def break_out_of(self, loop: Generator[Any, None, None]) -> None:
-        """For a certain `break`. Its checkpoint is written now, and so needs no copy of the model."""
+        """For a certain `break`. Its checkpoint is written now, so the model is not copied."""
         try:
             self._copy_model_at_break(False)
             loop.close()

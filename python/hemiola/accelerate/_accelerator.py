@@ -156,7 +156,7 @@ class Accelerator(SingleWriter):
 
     def clip_grad_norm_(self, *arguments: Any, **options: Any) -> Any:
         if self._training and self._training.run._stepper.rows:
-            warn_of_clipping(self.run.model, "clip_grad_norm_()")
+            warn_of_clipping(self._training.run.model, "clip_grad_norm_()")
         return super().clip_grad_norm_(*arguments, **options)
 
     def gather(self, tensor: Any) -> Any:
@@ -202,7 +202,7 @@ class Accelerator(SingleWriter):
     def load_state(self, *arguments: Any, **options: Any) -> None:
         if not self._training:
             raise Error(_OWN_RESUME)
-        refuse_loading(self.run.model, "load_state()")
+        refuse_loading(self._training.run.model, "load_state()")
         super().load_state(*arguments, **options)
 
     def skip_first_batches(self, *arguments: Any, **options: Any) -> NoReturn:
