@@ -590,7 +590,8 @@ std::optional<EarlyExit> check_target(Command& command) {
   }
   if (command.verb != Verb::leave) return std::nullopt;
   std::vector<std::string>& machines = command.nodes.machines;
-  if (!command.config.folder.empty() && !command.job_name.empty())  // --out names the job
+  // After --out, a name is that of a machine, unless --node says who is to leave.
+  if (!command.config.folder.empty() && !command.job_name.empty() && command.nodes.nodes.empty())
     machines.push_back(command.job_name);
   std::ranges::copy_if(command.overrides, std::back_inserter(machines), is_no_setting);
   std::erase_if(command.overrides, is_no_setting);

@@ -61,7 +61,8 @@ def test_leader_failures_and_joins_do_not_change_the_model_logs_or_checkpoints()
     assert notes("validated").count(2) == 6
 
     folder = "runs/lightning_program/1"
-    assert curves_of(folder) == {"running_loss", "loss_step", "loss_epoch", "indices", "val_loss"}
+    assert curves_of(folder) == {"running_loss", "loss_step", "loss_epoch", "indices", "val_loss",
+                                 "steps_done"}
     assert seconds_spent(folder, "evaluating") > 0
 
 

@@ -32,7 +32,7 @@ def test_the_record_has_the_learning_curves(kind):
         with torch.no_grad():
             run.log(output=run.mean(model(batch).mean() for batch in run.shard(ids, 50)))
     folder = run.finish().folder
-    assert curves_of(folder) == {"loss", "running_loss", "output", "norm"}
+    assert curves_of(folder) == {"loss", "running_loss", "output", "norm", "steps_done"}
     assert seconds_spent(folder, "evaluating") > 0
 
 

@@ -73,7 +73,7 @@ def test_killing_the_leader_and_replacing_it_changes_neither_results_nor_files(a
 
     folder = "runs/transformers_program/1"
     assert curves_of(folder) == {"running_loss", "loss", "grad_norm", "learning_rate", "eval_loss",
-                                 "eval_accuracy"}
+                                 "eval_accuracy", "steps_done"}
     assert seconds_spent(folder, "evaluating") > 0
 
 
