@@ -83,10 +83,9 @@ def order_and_noise(**options):
 
 def test_the_seed_of_the_script_decides_the_order_and_the_dropout():
     default = order_and_noise(seed=1)
-    assert order_and_noise() == default
     for seed in 0, 2, 2**40:
         torch.manual_seed(seed)
-        assert order_and_noise() == order_and_noise(seed=seed) != default
+        assert order_and_noise() == order_and_noise() == order_and_noise(seed=seed) != default
 
 
 def test_a_checkpoint_with_another_seed_names_the_one_that_resumes_it():

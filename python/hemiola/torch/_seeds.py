@@ -18,13 +18,17 @@ T = TypeVar("T")
 
 # The last seed that the script may not have chosen: PyTorch's own, or one of seed_generators().
 _foreign_seed = torch.initial_seed()
+_seed_of_script = 1
 
 
 def seed_of_script() -> int:
-    """What the script has passed to torch.manual_seed(), or 1 if it has not called that."""
+    """What the script has last passed to torch.manual_seed() before a join(), or else 1."""
+    global _seed_of_script
     seed = torch.initial_seed()
     # It may have done so before this module was imported. Random seeds have about 64 bits.
-    return 1 if seed == _foreign_seed and seed >= 2**32 else seed
+    if seed != _foreign_seed or seed < 2**32:
+        _seed_of_script = seed
+    return _seed_of_script
 
 
 def derive_key(*position: int | str | bytes | range) -> bytes:
