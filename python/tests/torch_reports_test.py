@@ -32,7 +32,8 @@ def test_the_record_has_the_learning_curves(kind):
         with torch.no_grad():
             run.log(output=run.mean(model(batch).mean() for batch in run.shard(ids, 50)))
     folder = run.finish().folder
-    assert curves_of(folder) == {"loss", "running_loss", "output", "norm", "steps_done"}
+    steps = set() if kind == "embeddings" else {"steps_done"}  # each node takes its own there
+    assert curves_of(folder) == {"loss", "running_loss", "output", "norm"} | steps
     assert seconds_spent(folder, "evaluating") > 0
 
 
