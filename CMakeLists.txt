@@ -69,14 +69,11 @@ function(hemiola_join target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
 endfunction()
 
-# For libraries that no training step runs through. They are optimised less, which compiles
-# faster.
+# For libraries that no training step runs through. They are optimised for size, which also compiles
+# faster, although it rules out the precompiled header.
 function(hemiola_rarely_runs name)
-  target_compile_options(hemiola_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
-  # Only GCC 12 is known to accept a header that was precompiled for another level.
-  if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13))
-    set_target_properties(hemiola_${name} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
-  endif()
+  target_compile_options(hemiola_${name} PRIVATE $<$<CONFIG:Release>:-Os>)
+  set_target_properties(hemiola_${name} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 endfunction()
 
 find_package(Threads REQUIRED)

@@ -1,4 +1,5 @@
 hemiola_folder(cli whatif trainer launcher)
+hemiola_rarely_runs(cli)
 
 add_executable(hemiola ${PROJECT_SOURCE_DIR}/apps/cli/main.cc)
 target_link_libraries(hemiola PRIVATE hemiola_cli)
