@@ -1,8 +1,4 @@
-# One program per benchmark: bench/*/NAME.cc becomes build/bench/NAME. Real node processes are
-# shared by benches and tests.
-add_library(hemiola_processes STATIC ${PROJECT_SOURCE_DIR}/bench/support/processes.cc)
-hemiola_link_protocols(hemiola_processes)
-
+# One program per benchmark: bench/*/NAME.cc becomes build/bench/NAME.
 file(GLOB_RECURSE benches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/*.cc)
 list(FILTER benches EXCLUDE REGEX "/bench/(support|peers)/[^/]*$")
 foreach(source ${benches})
@@ -12,13 +8,10 @@ foreach(source ${benches})
   set(folder bench)
   if(source MATCHES "/bench/reproduction/[^/]*$")
     set(folder bench/reproduction)
-  elseif(name MATCHES "^(large_table|call_cost)$")  # the Python script of its name drives it
-    set(folder bench/tables)
   elseif(name MATCHES "^(what_if|weak_scaling)_job$")  # scripts in that folder drive them
     set(folder bench/scaling)
   endif()
   set_target_properties(bench_${name} PROPERTIES
     OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/${folder})
-  target_link_libraries(bench_${name} PRIVATE hemiola_processes)
   hemiola_link_all(bench_${name})
 endforeach()

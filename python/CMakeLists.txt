@@ -20,7 +20,7 @@ target_link_options(_core PRIVATE LINKER:--exclude-libs,ALL LINKER:--as-needed)
 
 if(HEMIOLA_BUILT)
   file(GLOB libraries ${HEMIOLA_BUILT}/libhemiola_*.a)
-  list(FILTER libraries EXCLUDE REGEX "libhemiola_(tests|processes)[a-z_]*\\.a$")
+  list(FILTER libraries EXCLUDE REGEX "libhemiola_tests[a-z_]*\\.a$")
   target_link_libraries(_core PRIVATE "$<LINK_GROUP:RESCAN,${libraries}>" ssl crypto z bz2 zstd
                         boost_context fmt xxhash)
   set(program ${HEMIOLA_BUILT}/hemiola)

@@ -7,7 +7,7 @@
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
 #   scripts/setup.sh --dev    as --tests, and for `make tidy`, `make fuzz` and `make bench`: clang,
-#                             LIBLINEAR, and Slurm, Open MPI and OpenSSH for the tests of launchers
+#                             Slurm, Open MPI and OpenSSH for the tests of launchers
 set -eu
 
 packages="g++ ccache cmake make ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
@@ -15,7 +15,7 @@ packages="g++ ccache cmake make ninja-build libcli11-dev libtomlplusplus-dev lib
 python="python3-dev python3-venv"
 tests="git libgtest-dev dataset-fashion-mnist iproute2 nftables zstd $python"
 browser="chromium chromium-driver fonts-inter"
-dev="clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
+dev="clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19
   slurm-wlm openmpi-bin openssh-client openssh-server webp"
 case "${1:-}" in
   "") ;;

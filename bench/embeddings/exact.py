@@ -32,10 +32,10 @@ from pathlib import Path
 import hemiola.torch
 import numpy as np
 import torch
-from click_job import ClickModel, GeneratedClicks, already_a_batch, log_loss
-from throughput import dlrm
+from throughput import dlrm  # which also adds the examples to the path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("", "pytorch")]
+from clicks import ClickModel, GeneratedClicks, already_a_batch, log_loss  # noqa: E402
 from compare import result  # noqa: E402
 from quotas import Quotas  # noqa: E402
 

@@ -26,12 +26,13 @@ import time
 from pathlib import Path
 
 import torch
-from click_job import BATCH_SIZE, ClickModel, GeneratedClicks, log_loss
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
+ROOT = Path(__file__).resolve().parents[2]
+sys.path += [str(ROOT / "bench"), str(ROOT / "examples/pytorch")]
+from clicks import ClickModel, GeneratedClicks, log_loss  # noqa: E402
 from compare import result  # noqa: E402
 
-DIM, ROW_RATE, DENSE_RATE, TIMED_EPOCHS = 16, 0.02, 0.003, 2
+BATCH_SIZE, DIM, ROW_RATE, DENSE_RATE, TIMED_EPOCHS = 1024, 16, 0.02, 0.003, 2
 EXAMPLES = {"small": 400 * BATCH_SIZE, "dlrm": 64 * BATCH_SIZE, "torchrec": 400 * BATCH_SIZE}
 GOALS = {"small": ">=1.25", "dlrm": ">=1.6"}
 

@@ -1,11 +1,9 @@
 // How long does the exact mean of D floats take over real processes, and how much of the
 // transport's capacity for all-to-all streaming does it use?
 //
-// usage: allreduce [--nodes N] [--bytes LIST] [--codec CODEC] [--tcp] [--netns A,B,...] [--stream]
+// usage: allreduce [--nodes N] [--bytes LIST] [--codec CODEC] [--tcp] [--stream]
 // Without arguments it measures 1 KB to 64 MB on 2 and on 4 nodes. With any argument, the default
 // for --bytes is only 1024. A size above 1024 must be a multiple of 1024.
-// With --netns process i runs in network namespace i, at address 10.77.0.(i + 1).
-#include <fcntl.h>
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -31,19 +29,11 @@ struct Job {
   std::vector<size_t> bytes;
   std::string codec = "none";
   bool tcp = false;
-  std::vector<std::string> netns;
   bool stream_only = false;
 };
 
 using Work = std::function<void(WorkerPort&, std::span<double> figures)>;
 constexpr size_t kFigures = 4;
-
-void enter_namespace(const std::string& name) {
-  const net::Fd fd(open(("/var/run/netns/" + name).c_str(), O_RDONLY | O_CLOEXEC));
-  if (!fd || setns(fd.get(), CLONE_NEWNET) != 0) {
-    throw Error("cannot enter network namespace " + name + ": bench/scaling/slow_link.py makes it");
-  }
-}
 
 // The operating system might otherwise put two processes on one core while another core is idle.
 void pin(uint32_t process) {
@@ -66,9 +56,7 @@ class Cluster {
 
   std::string address(uint32_t n) const {
     if (!job_.tcp) return "unix:" + folder_ + "/" + std::to_string(n);
-    const bool has_namespaces = !job_.netns.empty();
-    return "tcp:" + (has_namespaces ? "10.77.0." + std::to_string(n + 1) : "127.0.0.1") + ":" +
-           std::to_string(port_ + static_cast<int>(n));
+    return "tcp:127.0.0.1:" + std::to_string(port_ + static_cast<int>(n));
   }
 
   // Forks the nodes, and returns the figures of each.
@@ -82,7 +70,6 @@ class Cluster {
       if (fork() != 0) continue;
       try {
         pin(n);
-        if (!job_.netns.empty()) enter_namespace(job_.netns.at(n));
         std::_Exit(run_node(NodeId{n}, std::span(shared + n * kFigures, kFigures)));
       } catch (const std::exception& error) {
         std::fprintf(stderr, "node %u: %s\n", n, error.what());
@@ -235,8 +222,6 @@ Job parse(int argc, char** argv) {
       for (const auto& part : split(argv[++i])) job.bytes.push_back(std::stoul(part));
     } else if (option == "--codec") {
       job.codec = argv[++i];
-    } else if (option == "--netns") {
-      job.netns = split(argv[++i]);
       job.tcp = true;
     } else {
       throw Error("option " + option + " is not known");
@@ -253,7 +238,7 @@ Job parse(int argc, char** argv) {
 }
 
 void measure(const Job& job) {
-  const double rate = job.stream_only || job.netns.empty() ? streaming_rate(job) : 0;
+  const double rate = streaming_rate(job);
   if (rate > 0) std::printf("STREAM %.2f GB/s\n", rate * 1e-9);  // of all nodes together
   for (const size_t bytes : job.stream_only ? std::vector<size_t>() : job.bytes) {
     const Rounds rounds = allreduce(job, bytes);

@@ -32,9 +32,9 @@ from statistics import fmean, median
 import torch
 import transformers
 from jobs import ROOT
+from link import ADDRESSES, NAMESPACES, link
 from nodes import DATA, Node, Nodes, reporting_failure, result_name
 from report import Report
-from slow_link import ADDRESSES, NAMESPACES, link
 from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
 from worker import log
 

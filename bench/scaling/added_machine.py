@@ -102,7 +102,8 @@ def real_gradients(values: int, count: int = 64):
 
     name, block, tokens = "distilbert/distilgpt2", 64, 32
     model = transformers.AutoModelForCausalLM.from_pretrained(name).train()
-    text = transformers.AutoTokenizer.from_pretrained(name)((ROOT / "ARCHITECTURE.md").read_text())
+    words = Path("/usr/share/common-licenses/GPL-3").read_text().split()  # any fixed English text
+    text = transformers.AutoTokenizer.from_pretrained(name)(" ".join(words))
     samples = []
     for texts in torch.tensor(text.input_ids[:count * tokens]).view(count, 1, tokens):
         gradients = torch.autograd.grad(model(texts, labels=texts).loss, list(model.parameters()))

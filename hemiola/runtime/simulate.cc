@@ -133,8 +133,7 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
   options.network.latency = seconds(simulation.latency);
   options.network.jitter = seconds(simulation.jitter);
   options.network.nic_bytes_per_second = simulation.bytes_per_second;
-  // This is the cost of packing rows, sending them through the socket and merging them, as measured
-  // by bench/scaling/simulator_accuracy.py.
+  // This is the cost of packing rows, sending them through the socket and merging them.
   if (setup.settings.rotates() || setup.settings.merges()) options.loop_ns_per_byte = 1;
   options.loop_ns_per_byte = simulation.ns_per_byte.value_or(options.loop_ns_per_byte);
   options.loop_cost_per_message = nanoseconds(std::llround(1e9 * simulation.seconds_per_message));

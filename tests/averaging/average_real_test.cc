@@ -4,10 +4,10 @@
 
 #include <cmath>
 
-#include "bench/support/processes.h"
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/random.h"
 #include "tests/support/largest_error.h"
+#include "tests/support/processes.h"
 
 namespace hemiola {
 namespace {
@@ -60,7 +60,7 @@ void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
 class AverageReal : public testing::TestWithParam<const char*> {};
 
 TEST_P(AverageReal, Workers_converge_to_the_mean_of_their_initial_values) {
-  bench::Processes job;
+  test::Processes job;
   job.nodes = kNodes;
   job.workers = kWorkers;
   job.replica = {{.name = "x", .rows = 1, .row_length = kFloats}};
@@ -68,7 +68,7 @@ TEST_P(AverageReal, Workers_converge_to_the_mean_of_their_initial_values) {
   job.average.outer_rate = 1;
   job.average.outer_momentum = 0;
   job.work_on_replicas = work;
-  const auto figures = bench::try_run(job);
+  const auto figures = test::try_run(job);
   ASSERT_EQ(figures.size(), kNodes) << "a node failed; see its output above";
   for (const auto& node : figures) {
     for (uint32_t w = 0; w < kWorkers; ++w) {

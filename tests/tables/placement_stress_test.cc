@@ -2,8 +2,8 @@
 // every placement that moves or replicates rows. These tests also run under the thread sanitizer.
 #include <gtest/gtest.h>
 
-#include "bench/support/processes.h"
 #include "hemiola/unstable/kernels/vec.h"
+#include "tests/support/processes.h"
 #include "tests/support/seeds.h"
 #include "tests/tables/placement_storm.h"
 
@@ -35,12 +35,12 @@ TableOptions options(const Case& c, uint32_t rows, uint32_t length) {
 
 void run(const Case& c, TableSetup setup,
          const std::function<void(WorkerPort&, TableSet&, std::span<double>)>& work) {
-  bench::Processes job;
+  test::Processes job;
   job.nodes = c.nodes;
   job.workers = c.workers;
   job.setup = std::move(setup);
   job.work = work;
-  const auto figures = bench::try_run(job);
+  const auto figures = test::try_run(job);
   ASSERT_EQ(figures.size(), c.nodes) << "a node failed: see its error message above";
   for (const auto& node : figures) EXPECT_GT(node[0], 0) << "nothing was checked";
 }

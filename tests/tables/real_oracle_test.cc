@@ -2,7 +2,7 @@
 // and sometimes stall. The tests take about a minute.
 #include <gtest/gtest.h>
 
-#include "bench/support/processes.h"
+#include "tests/support/processes.h"
 #include "tests/support/seeds.h"
 #include "tests/tables/visibility_oracle.h"
 
@@ -29,7 +29,7 @@ Plan plan_for(const char* scheme, uint32_t nodes, uint32_t workers) {
 
 void check(const Plan& plan) {
   const Expected expected(plan);
-  bench::Processes job;
+  test::Processes job;
   job.nodes = plan.nodes;
   job.workers = plan.workers_per_node;
   job.setup = plan.make_setup();
@@ -38,7 +38,7 @@ void check(const Plan& plan) {
     work(port, tables, plan, expected, ledger);
     figures[port.worker().value % plan.workers_per_node] = static_cast<double>(ledger.reads);
   };
-  const auto figures = bench::try_run(job);
+  const auto figures = test::try_run(job);
   ASSERT_EQ(figures.size(), plan.nodes) << "a node failed: see its error message above";
   for (const auto& node : figures) EXPECT_GT(node[0], 1000);
 }

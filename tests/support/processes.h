@@ -1,4 +1,4 @@
-// Forks the nodes of a job for benchmarks and tests, and connects them over Unix sockets.
+// Forks the nodes of a job for tests, and connects them over Unix sockets.
 #pragma once
 
 #include <functional>
@@ -10,7 +10,7 @@
 #include "hemiola/core/worker_port.h"
 #include "hemiola/table/client.h"
 
-namespace hemiola::bench {
+namespace hemiola::test {
 
 struct Processes {
   uint32_t nodes = 2;
@@ -27,7 +27,4 @@ struct Processes {
 // Returns each node's `figures`. If a node fails, it prints the reason and the result is empty.
 std::vector<std::vector<double>> try_run(const Processes& processes);
 
-// The same, but exits the process if a node fails.
-std::vector<std::vector<double>> run(const Processes& processes);
-
-}  // namespace hemiola::bench
+}  // namespace hemiola::test

@@ -1,4 +1,4 @@
-#include "bench/support/processes.h"
+#include "tests/support/processes.h"
 
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -13,7 +13,7 @@
 #include "hemiola/net/node.h"
 #include "hemiola/table/state_machine.h"
 
-namespace hemiola::bench {
+namespace hemiola::test {
 namespace {
 
 constexpr size_t kFigures = 64;
@@ -95,10 +95,4 @@ std::vector<std::vector<double>> try_run(const Processes& job) {
   return figures;
 }
 
-std::vector<std::vector<double>> run(const Processes& processes) {
-  auto figures = try_run(processes);
-  if (figures.empty()) std::exit(1);
-  return figures;
-}
-
-}  // namespace hemiola::bench
+}  // namespace hemiola::test
