@@ -6,7 +6,6 @@
 #include <cstring>
 #include <limits>
 
-#include "hemiola/unstable/core/memory/arena.h"
 #include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::steps {
@@ -43,11 +42,10 @@ Accumulator::Accumulator(const Options& options, SharedMemory* shared)
   const size_t bytes = magnitudes_offset() + grid_.blocks();
   if (shared) segment_ = shared->allocate(bytes);
   if (segment_) {
-    release_segment_ = [shared] { shared->release(); };
+    shared_ = shared;
   } else {
-    const auto arena = std::make_shared<Arena<std::byte>>(bytes);
-    segment_ = {arena, arena->data()};
-    release_segment_ = [arena] { arena->release(0, arena->size()); };
+    arena_ = std::make_shared<Arena<std::byte>>(bytes);
+    segment_ = {arena_, arena_->data()};
   }
 }
 
@@ -138,7 +136,15 @@ std::vector<Exponent> Accumulator::add(std::span<const std::span<const float>> t
 
 void Accumulator::clear() { has_sum_.assign(has_sum_.size(), false); }
 
-void Accumulator::release_memory() { release_segment_(); }
+void Accumulator::release_memory() {
+  shared_ ? shared_->release() : arena_->release(0, arena_->size());
+}
+
+void Accumulator::release_result() {
+  constexpr size_t kLargeBytes = 32 << 20;  // malloc() too returns such blocks to the kernel
+  const size_t bytes = size() * sizeof(float);
+  if (arena_ && bytes >= kLargeBytes) arena_->release(result_offset({}), bytes);
+}
 
 bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {
   bool any = false;

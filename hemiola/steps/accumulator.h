@@ -21,6 +21,7 @@
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/sum_kernels.h"
+#include "hemiola/unstable/core/memory/arena.h"
 
 namespace hemiola::steps {
 
@@ -58,6 +59,9 @@ class Accumulator {
   void commit(const StepOutcome& outcome) { grid_.commit({magnitudes(), grid_.blocks()}, outcome); }
   // Afterwards result() may still be read, but may hold zeros.
   void release_memory();
+  // The same for a large result alone, unless it is in shared memory, whose pages are slow to get
+  // back. The next micro-batches can then use its memory.
+  void release_result();
 
   // Whether any tensor that overlaps the chunk has a sum in this step.
   bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
@@ -144,7 +148,9 @@ class Accumulator {
   // By tensor. If false, its part of sums() is left over from an earlier step and counts as zero.
   std::vector<bool> has_sum_;
   std::shared_ptr<std::byte[]> segment_;
-  std::function<void()> release_segment_;
+  // The segment is in one of these.
+  SharedMemory* shared_ = nullptr;
+  std::shared_ptr<Arena<std::byte>> arena_;
 };
 
 }  // namespace hemiola::steps

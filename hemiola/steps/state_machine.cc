@@ -282,6 +282,7 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
     return call.is_audit = true;
   }
   call.assignment = std::exchange(assignment_, std::nullopt);
+  if (call.assignment && is_alone_ && steps_.added.empty()) steps_.accumulator.release_result();
   begun_ += call.assignment.has_value();
   return call.assignment.has_value();
 }
