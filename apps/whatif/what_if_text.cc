@@ -27,12 +27,6 @@ std::string nodes_text(size_t nodes) {
   return nodes == 1 ? "1 node" : fmt::format("{} nodes", nodes);
 }
 
-std::string rate_text(double bytes_per_second) {
-  const double megabits = 8e-6 * bytes_per_second;
-  return megabits < 999.5 ? fmt::format("{:.3g} Mbit/s", megabits)
-                          : fmt::format("{:.3g} Gbit/s", megabits / 1000);
-}
-
 std::string speed_text(double examples_per_second) {
   return examples_per_second < 100 ? fmt::format("{:.3g}", examples_per_second)
                                    : human_count(examples_per_second);
@@ -47,8 +41,9 @@ std::string machines_text(const Answer& answer) {
   std::string text = nodes_text(machines.nodes.size());
   if (machines.nodes.size() > 1) {
     const double rate = answer.question.bytes_per_second.value_or(machines.link.bytes_per_second);
-    text += fmt::format(", {}, {} latency", rate > 0 ? rate_text(rate) : "unlimited bandwidth",
-                        human_seconds(machines.link.latency));
+    text +=
+        fmt::format(", {}, {} latency", rate > 0 ? human_bandwidth(rate) : "unlimited bandwidth",
+                    human_seconds(machines.link.latency));
   }
   const double typical = answer.profile.typical_node().step_seconds;
   for (size_t node = 0; node < machines.nodes.size(); ++node) {

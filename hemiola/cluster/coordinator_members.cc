@@ -186,12 +186,14 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
 std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_tables,
                                                             bool will_rebalance, Instant now,
                                                             Outbox& out) {
-  for (auto& [sample, time] : work_.take_samples()) {
-    if (options_.has_steps) break;  // its passes only evaluate
-    sample.is_untypical = will_rebalance;
-    standbys_.on_step(sample, time);
+  auto samples = work_.take_samples();
+  if (!options_.has_steps) {  // otherwise its passes only evaluate
+    for (auto& [sample, time] : samples) {
+      sample.is_untypical = will_rebalance;
+      standbys_.on_step(sample, time);
+    }
+    if (!work_.is_training()) standbys_.on_pause(now);
   }
-  if (!options_.has_steps && !work_.is_training()) standbys_.on_pause(now);
   const bool may_change = options_.survives_failures && phase_ == Phase::running &&
                           !is_shutting_down() && !defers_departures_ && !planner_.is_blocked() &&
                           membership_.leaving.empty();

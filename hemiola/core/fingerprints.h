@@ -1,7 +1,6 @@
 // Compares the fingerprints of two processes, and says what their difference may mean.
 #pragma once
 
-#include <span>
 #include <string>
 #include <vector>
 

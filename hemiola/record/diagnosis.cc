@@ -34,12 +34,6 @@ std::string percent(double share) {
   return share > 0 && share < 0.005 ? "less than 1 %" : fmt::format("{:.0f} %", 100 * share);
 }
 
-std::string rate_text(double bytes_per_second) {
-  const double bits = 8 * bytes_per_second;
-  return bits >= 1e9 ? fmt::format("{:.2g} Gbit/s", bits / 1e9)
-                     : fmt::format("{:.3g} Mbit/s", bits / 1e6);
-}
-
 std::string bytes_text(double bytes) {
   return human_bytes(static_cast<uint64_t>(std::min(bytes, 1e18)));
 }
@@ -382,7 +376,7 @@ std::optional<Finding> Examination::low_bandwidth(double blocked) const {
       fmt::format("Data from node {} to node {} were in transit for {} of the time, and arrived at "
                   "{}. Of the {} link directions that carried data, {} {} too slow.",
                   worst.from, worst.to, percent(worst.busy_share),
-                  rate_text(worst.bytes_per_second), links.size(), slow.size(),
+                  human_bandwidth(worst.bytes_per_second), links.size(), slow.size(),
                   slow.size() == 1 ? "was" : "were"),
       step_evidence()};
   const bool is_one_link = all_touch(worst.from) || all_touch(worst.to);

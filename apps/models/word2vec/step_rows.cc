@@ -1,19 +1,11 @@
 #include "models/word2vec/step_rows.h"
 
+#include "hemiola/unstable/kernels/prefetch.h"
 #include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola {
-namespace {
 
-// Call this at position `i` of a loop over `rows`, to hide the cache misses of a later row.
-[[gnu::always_inline]] inline void prefetch_later_row(std::span<float* const> rows, size_t i,
-                                                      size_t dim) {
-  constexpr size_t kRowsAhead = 6;
-  if (i + kRowsAhead >= rows.size()) return;
-  for (size_t c = 0; c < dim; c += 16) __builtin_prefetch(rows[i + kRowsAhead] + c);
-}
-
-}  // namespace
+constexpr size_t kWordsToPrefetch = 6;
 
 Word2VecStepRows::Word2VecStepRows(TableId table, uint32_t words, uint32_t dim)
     : table_(table), dim_(dim), stride_(row_stride(dim)), number_of_(words) {}
@@ -42,7 +34,7 @@ RowPlaces Word2VecStepRows::fetch(Parameters& params, std::span<uint32_t> words)
   const RowPlaces copies{nullptr, floats_.data(), stride_};
   const auto copy = vec().copy;
   for (size_t i = 0; i < rows_.size(); ++i) {
-    prefetch_later_row(rows_, i, dim_);
+    prefetch_row(rows_, i + kWordsToPrefetch, dim_);
     copy(base(i), rows_[i], dim_);
     copy(copies[i], base(i), dim_);
   }
@@ -54,7 +46,7 @@ void Word2VecStepRows::write_back(Parameters& params) {
   if (!latches.needed()) return;
   const auto refresh = vec().refresh;
   for (size_t i = 0; i < rows_.size(); ++i) {
-    prefetch_later_row(rows_, i, dim_);
+    prefetch_row(rows_, i + kWordsToPrefetch, dim_);
     const LatchGuard guard(latches, rows_[i]);
     refresh(rows_[i], base(i), &floats_[i * stride_], dim_);
   }

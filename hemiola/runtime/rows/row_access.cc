@@ -4,19 +4,12 @@
 
 #include <algorithm>
 
+#include "hemiola/unstable/kernels/prefetch.h"
 #include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::runtime {
-namespace {
 
-void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
-  constexpr size_t kRowPrefetchDistance = 4, kFloatsPerCacheLine = 16;
-  if (i + kRowPrefetchDistance >= rows.size()) return;
-  for (size_t c = 0; c < length; c += kFloatsPerCacheLine)
-    __builtin_prefetch(rows[i + kRowPrefetchDistance] + c);
-}
-
-}  // namespace
+constexpr size_t kRowsToPrefetch = 4;
 
 void check_keys(const TableSpec& spec, std::span<const Key> keys) {
   if (spec.sparse()) return;
@@ -80,7 +73,7 @@ void RowAccess::read(Parameters& from, TableId table, std::span<const Key> keys,
   const std::span<float* const> all = locate(from, table, keys, Access::read);
   const auto copy = vec().copy;
   for (size_t i = 0, at = 0; i < all.size(); ++i, at += length) {
-    prefetch_row_ahead(all, i, length);
+    prefetch_row(all, i + kRowsToPrefetch, length);
     copy(&into[at], all[i], std::min(length, into.size() - at));
   }
 }
@@ -122,7 +115,7 @@ void RowAccess::add(WorkerGeneration& generation, TableId table, std::span<const
   const VecKernels& kernels = vec();
   for (size_t i = 0, at = 0; i < all.size(); ++i, at += length) {
     const size_t n = std::min(length, values.size() - at);
-    prefetch_row_ahead(all, i, length);
+    prefetch_row(all, i + kRowsToPrefetch, length);
     if (base && !kernels.take_delta(&values[at], base + at, delta_.data(), n)) continue;
     const LatchGuard guard(latches, latched_.empty() ? all[i] : latched_[i]);
     if (stamps > 0 && !stamps_.stamp({all[i] + length, stamps})) continue;

@@ -70,8 +70,7 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
         "combine data sets instead of nesting or zipping their loops");
   }
   operations_.require_outside_loops("the next step");
-  const bool is_check_due =
-      model_.steps_done() % model_.declared().check_every == 0 && !meeting_.checks_finiteness();
+  const bool is_check_due = meeting_.is_check_due() && !meeting_.checks_finiteness();
   if (is_check_due || !model_.last_step_was_finite()) model_.require_finite();
   const bool has_stepped = model_.steps_done() > steps_before_iteration_;
   // The scheme continues from the last average, which may be one of weights that were swapped in.

@@ -28,6 +28,7 @@ class StepMeeting {
   void note_own_work() { has_own_work_ = true; }
   // The next comparison is of the model as it is now, because the training loop has ended.
   void set_model_aside();
+  bool is_check_due() const { return model_.steps_done() % model_.declared().check_every == 0; }
   // Whether meet() checks that the model is finite, once it knows that no single node is at fault.
   bool checks_finiteness() const { return has_peers_ && !model_.is_local(); }
 
@@ -38,7 +39,6 @@ class StepMeeting {
   steps::Arrival arrival(uint64_t generation) const;
   void on_proceed(const steps::Arrival& arrival, bool has_loaded, uint64_t generation);
   bool has_stepped() const { return compared_after_ && model_.steps_done() > *compared_after_; }
-  bool is_check_due() const { return model_.steps_done() % model_.declared().check_every == 0; }
 
   const PositionTracker& position_;
   ProgramModel& model_;
