@@ -465,15 +465,22 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
   }
 }
 
+// The internal command `node` is not among them.
+constexpr std::pair<std::string_view, Verb> kVerbs[] = {
+    {"run", Verb::run},         {"join", Verb::join},
+    {"status", Verb::status},   {"logs", Verb::logs},
+    {"leave", Verb::leave},     {"train", Verb::train},
+    {"sim", Verb::sim},         {"options", Verb::options},
+    {"data", Verb::data},       {"export", Verb::export_model},
+    {"predict", Verb::predict}, {"inspect", Verb::inspect},
+    {"report", Verb::report},   {"compare", Verb::compare},
+    {"runs", Verb::runs}};
+
 std::optional<std::string> unknown_command(std::string_view word) {
-  static constexpr std::string_view kCommands[] = {
-      "run",  "join",   "status",  "logs",    "leave",  "train",   "sim",  "options",
-      "data", "export", "predict", "inspect", "report", "compare", "runs", "node"};
-  const auto shown = std::span(kCommands).first(std::size(kCommands) - 1);
-  if (word.starts_with("-") ||
-      std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
+  std::vector<std::string_view> shown;
+  for (const auto& [name, verb] : kVerbs) shown.push_back(name);
+  if (word.starts_with("-") || word == "node" || std::ranges::count(shown, word) > 0)
     return std::nullopt;
-  }
   if (word == "tune") {
     return "hemiola: `tune` was removed; search for settings with Optuna or scikit-learn's "
            "GridSearchCV over Hemiola's Python estimators\n";
@@ -610,15 +617,6 @@ Command for_joining_launcher(Command command) {
 }
 
 Verb verb_named(std::string_view name) {
-  static constexpr std::pair<std::string_view, Verb> kVerbs[] = {
-      {"train", Verb::train},     {"run", Verb::run},
-      {"join", Verb::join},       {"leave", Verb::leave},
-      {"sim", Verb::sim},         {"options", Verb::options},
-      {"data", Verb::data},       {"export", Verb::export_model},
-      {"predict", Verb::predict}, {"inspect", Verb::inspect},
-      {"report", Verb::report},   {"compare", Verb::compare},
-      {"runs", Verb::runs},       {"status", Verb::status},
-      {"logs", Verb::logs}};
   for (const auto& [known, verb] : kVerbs) {
     if (known == name) return verb;
   }

@@ -93,8 +93,7 @@ int execute_command(Command& command) {
       runs(command.listing, std::cout);
       return 0;
     case Verb::status:
-      show_status(command.watching);
-      return 0;
+      return show_status(command.watching);
     case Verb::logs:
       show_logs(command.watching);
       return 0;

@@ -300,8 +300,9 @@ int resize_command(const Command& command) {
   if (!answer) {
     throw Error(
         fmt::format("no run {} is in progress under a launcher on this machine; name its folder "
-                    "with --out",
-                    out.empty() ? "of the job `" + name + "`" : "in " + out));
+                    "with --out{}",
+                    out.empty() ? "of the job `" + name + "`" : "in " + out,
+                    joins ? "" : ", or write `hemiola leave JOB MACHINE`"));
   }
   std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(),
              answer->ok ? stdout : stderr);

@@ -12,7 +12,8 @@ struct WatchOptions {
 };
 
 // Both print on standard output, and throw Error.
-void show_status(const WatchOptions& options);
+// Returns the exit code, which after --watch is 1 unless all the jobs have finished.
+int show_status(const WatchOptions& options);
 void show_logs(const WatchOptions& options);
 
 }  // namespace hemiola

@@ -148,7 +148,7 @@ class Agent {
     words.insert(words.end(),
                  {"--listen", std::to_string(welcome_.port ? welcome_.port : 7070), "-n", "0",
                   "--resume=" + std::filesystem::proximate(folder).string()});
-    if (!options_.is_built_in)
+    if (!options_.lacks_command)
       words.insert(words.end(), options_.command.begin(), options_.command.end());
     return (copy_ ? "cd " + shell_words({copy_->path()}) + " && " : "") +
            "HEMIOLA_TOKEN=... hemiola " + shell_words(words);
@@ -200,31 +200,38 @@ class Agent {
   // Files must not change under running nodes.
   void on(const Welcome& welcome) {
     fetching_.reset();
-    if (!welcome.shared || !(options_.is_built_in || copy_) || !is_idle()) return attach(welcome);
+    if (!welcome.shared || !(options_.lacks_command || copy_) || !is_idle()) return attach(welcome);
+    accept(welcome.shared->command);
     if (!copy_) copy_.emplace(welcome.job_name);
     fetching_ = welcome;
-    continue_fetching(copy_->on_new_channel(*welcome.shared));
+    continue_fetching(copy_->on_new_channel(*welcome.shared, welcome.run_id));
+  }
+
+  // Nothing is fetched before this, so a launcher that is turned down leaves no file.
+  void accept(std::vector<std::string> command) {
+    if (command.empty()) throw Error("the launcher shares no command");
+    // The launcher's interpreter may be in a place that this machine lacks.
+    if (command[0].starts_with('/') && !is_there(command[0]))
+      command[0] = std::filesystem::path(command[0]).filename();
+    if (options_.lacks_command || command != options_.command) {
+      print_to_own_log("the job shares its folder, and its command is\n  " + quoted(command));
+      if (options_.asks) require_consent();
+    }
+    options_.command = std::move(command);
+    options_.lacks_command = false;
   }
 
   void continue_fetching(std::optional<Fetch> fetch) {
     detached_at_ = now_;
     if (fetch) uplink_.send(encode_message(std::move(*fetch)));
-    if (!copy_->is_complete()) return;
-    const Welcome welcome = *std::exchange(fetching_, std::nullopt);
-    std::vector<std::string> command = welcome.shared->command;
-    if (command.empty()) throw Error("the launcher shares no command");
-    // The launcher's interpreter may be in a place that this machine lacks.
-    if (command[0].starts_with('/') && !is_there(command[0]))
-      command[0] = std::filesystem::path(command[0]).filename();
-    if (options_.is_built_in || command != options_.command) {
-      print_to_own_log(fmt::format("{}; its command is\n  {}", copy_->summary(), quoted(command)));
-      if (options_.asks) require_consent();
+    if (const std::string summary = copy_->take_summary(); !summary.empty()) {
+      print_to_own_log(summary);
+      if (!copy_->is_complete()) tell_launcher(summary);
     }
-    options_.command = std::move(command);
-    options_.is_built_in = false;
+    if (!copy_->is_complete()) return;
     std::filesystem::current_path(copy_->path());
     ::setenv("PWD", copy_->path().c_str(), 1);
-    attach(welcome);
+    attach(*std::exchange(fetching_, std::nullopt));
   }
 
   // A line break could push the start of a command off the screen.
@@ -250,7 +257,8 @@ class Agent {
   }
 
   void attach(const Welcome& welcome) {
-    if (welcome.needs_command == options_.is_built_in) {
+    if (welcome.mark.empty() && !is_child_) throw Error("the launcher runs only a local job");
+    if (welcome.needs_command == options_.lacks_command) {
       throw Error(welcome.needs_command
                       ? "the job runs a program; add its command, as in `hemiola join ADDRESS "
                         "python train.py`, or start the launcher with --share"
@@ -263,6 +271,7 @@ class Agent {
       workspace_->forget_uploads();
     }
     welcome_ = welcome;
+    working_directory_ = std::filesystem::current_path();
     if (!workspace_) {
       workspace_.emplace(welcome, id_);
       if (!is_local_job()) warn_of_starting_over();
@@ -326,7 +335,9 @@ class Agent {
                   .sees_run_folder = workspace_->is_shared(),
                   .is_leaving = is_leaving_,
                   .is_uploading = workspace_->is_uploading() || !abandoned_.empty(),
-                  .probes = gateway_.probes()};
+                  .probes = gateway_.probes(),
+                  .working_directory = working_directory_,
+                  .home = home_};
     for (const auto& [instance, child] : children_) status.processes.push_back(child.state);
     const Bytes bytes = encode_message(std::move(status));
     if (std::exchange(last_status_, as_text(bytes)) != as_text(bytes)) uplink_.send(bytes);
@@ -495,7 +506,12 @@ class Agent {
         setting.text = std::filesystem::path(workspace_->path()) / setting.text;
     }
     flags.run_folder = workspace_->path();
+    // With variables such as LD_PRELOAD, a launcher could run its own code without consent.
+    std::erase_if(startup.environment, [](const auto& variable) {
+      return variable.first != kThreadCountVariable && !variable.first.starts_with("HEMIOLA_");
+    });
     startup.environment[kAgentVariable] = request_socket_;
+    if (copy_) startup.environment["HEMIOLA_FOLDER_COPY"] = copy_->path();
     keep_own_thread_count(startup.environment);
     if (!output_) return;
     if (!flags.events_file.empty()) flags.events_file = output_->events_file();
@@ -504,7 +520,7 @@ class Agent {
   }
 
   uint32_t local_rank_of(uint32_t slot) {
-    if (is_local_job() || options_.is_built_in) return slot;
+    if (is_local_job() || options_.lacks_command) return slot;
     if (!local_ranks_)
       local_ranks_.emplace(folder_of_user() + "/ranks", welcome_.run_id, environment());
     return local_ranks_->of_slot(slot);
@@ -594,6 +610,8 @@ class Agent {
     return true;
   }
 
+  std::string working_directory_;
+  const std::string home_ = environment()["HOME"];
   AgentOptions options_;  // a launcher may share the command
   const bool is_child_;
   // It is destroyed last, because the launcher takes a closed channel for the agent's end.

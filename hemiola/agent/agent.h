@@ -19,8 +19,8 @@ struct AgentOptions {
   std::string token, name;
   std::string launcher;  // its address; empty if it comes through bridges, or is the parent
   std::vector<std::string> command;
-  bool is_built_in = false;  // or else it is to take the command that the launcher shares
-  bool asks = false;         // on standard input, before it runs such a command
+  bool lacks_command = false;  // so the job is a built-in model, or the launcher shares its command
+  bool asks = false;           // on standard input, before it accepts a shared command
   uint32_t slots = 1;
   bool is_launchers = false;  // see HostSetup
   // Of the gateway, as peers reach it. Without a host, it is the one that reaches the launcher.

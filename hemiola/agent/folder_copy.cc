@@ -33,19 +33,16 @@ void write_all(const net::Fd& file, std::string_view bytes, const std::string& p
 }  // namespace
 
 FolderCopy::FolderCopy(const std::string& job_name) {
-  const std::string parent = std::filesystem::absolute("runs/.shared");
-  make_folders(parent, disk());
-  for (int n = 0; !lock_; ++n) {
-    path_ = fmt::format("{}/{}-{}", parent, as_file_name(job_name), n);
-    lock_ = try_to_lock(lock_path_ = path_ + ".lock");
-    if (!is_there(lock_path_))
-      throw Error("cannot write into " + parent + "; join from a writable folder");
-  }
+  std::tie(path_, lock_) =
+      lock_numbered_folder(std::filesystem::absolute("runs/.shared"),
+                           [&](int n) { return fmt::format("{}-{}", as_file_name(job_name), n); });
+  lock_path_ = path_ + ".lock";
   make_folders(path_, disk());
 }
 
-std::optional<Fetch> FolderCopy::on_new_channel(const SharedJob& job) {
-  if (std::exchange(hash_, job.hash) != job.hash) {
+std::optional<Fetch> FolderCopy::on_new_channel(const SharedJob& job, const std::string& run_id) {
+  const std::string version = fmt::format("{} {:x}", run_id, job.hash);
+  if (std::exchange(version_, version) != version) {
     require_valid_snapshot(job.listing.bytes > 0 && job.listing.bytes <= Listing::kMaxBytes);
     missing_ = {{job.listing.offset, {"", job.listing.bytes, job.hash}}};
     received_.clear();
@@ -70,10 +67,15 @@ std::optional<Fetch> FolderCopy::on(const Chunk& chunk) {
   const std::string content = std::exchange(received_, {});
   require_valid_snapshot(content.size() == file.bytes && hash_bytes(content) == file.hash);
   missing_.pop_front();
-  file.path.empty() ? adopt(content) : write(file, content);
+  const bool is_listing = file.path.empty();
+  if (is_listing) {
+    adopt(content);
+  } else {
+    write(file, content);
+  }
   // The agent takes files for results if they are not older than itself, by a coarse clock.
   if (missing_.empty()) ::usleep(20'000);
-  return file.path.empty() ? request() : std::nullopt;
+  return is_listing ? request() : std::nullopt;
 }
 
 void FolderCopy::require_safe(const Listing::File& file) const {
@@ -83,24 +85,47 @@ void FolderCopy::require_safe(const Listing::File& file) const {
   require_inside(path_, {.folder = path.parent_path(), .files = {{path.filename()}}});
 }
 
+// uv keeps its environment up to date, and runs/ has this machine's checkpoints.
+bool FolderCopy::set_aside_all_but(const Listing& listing) const {
+  namespace fs = std::filesystem;
+  std::set<fs::path> files, folders;
+  for (const Listing::File& file : listing.files) {
+    files.insert(file.path);
+    for (fs::path up = file.path; (up = up.parent_path()).has_relative_path();) folders.insert(up);
+  }
+  std::vector<fs::path> others;
+  for (fs::recursive_directory_iterator at(path_), end; at != end; ++at) {
+    const fs::path name = at->path().lexically_relative(path_);
+    const bool is_folder = fs::is_directory(at->symlink_status());
+    if (is_folder && folders.contains(name)) continue;
+    at.disable_recursion_pending();
+    if (name != ".venv" && name != "runs" && (is_folder || !files.contains(name)))
+      others.push_back(name);
+  }
+  const auto is_bytecode = [](const fs::path& name) { return name.filename() == "__pycache__"; };
+  const bool has_files = !std::ranges::all_of(others, is_bytecode);
+  const fs::path earlier = path_ + ".earlier";
+  if (has_files) fs::remove_all(earlier);
+  for (const fs::path& name : others) {
+    if (is_bytecode(name)) {
+      fs::remove_all(path_ / name);
+    } else {
+      fs::create_directories((earlier / name).parent_path());
+      fs::rename(path_ / name, earlier / name);
+    }
+  }
+  return has_files;
+}
+
 void FolderCopy::adopt(const std::string& encoded_listing) {
   const auto listing = decode_as<Listing>(encoded_listing);
   require_valid_snapshot(listing && listing->files.size() <= Listing::kMaxFiles);
-  std::set<std::string> paths;
-  for (const Listing::File& file : listing->files) paths.insert(file.path);
-  const auto earlier = decode_as<Listing>(read_regular_file(lock_path_)).value_or(Listing());
-  for (const Listing::File& file : earlier.files) {
-    if (paths.contains(file.path)) continue;
-    require_safe(file);
-    std::error_code stays;
-    for (std::filesystem::path path = file.path;
-         !path.empty() && std::filesystem::remove(path_ / path, stays);)
-      path = path.parent_path();
-  }
+  const bool has_set_aside =
+      read_regular_file(lock_path_) != version_ && set_aside_all_but(*listing);
+  std::ignore = ::ftruncate(lock_.get(), 0);
+  write_all(lock_, version_, lock_path_);
 
-  uint64_t offset = 0;
-  files_ = listing->files.size();
-  fetched_bytes_ = 0;
+  uint64_t offset = 0, missing_bytes = 0;
   for (const Listing::File& file : listing->files) {
     require_valid_snapshot(file.bytes <= Listing::kMaxBytes - offset);
     require_safe(file);
@@ -108,14 +133,14 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
     const bool is_same = is_regular_file(path) &&
                          hash_bytes(read_regular_file(path)) == file.hash &&
                          (::access(path.c_str(), X_OK) == 0) == file.is_executable;
-    if (!is_same) {
-      file.bytes == 0 ? write(file, "") : missing_.push_back({offset, file});
-      fetched_bytes_ += file.bytes;
-    }
+    if (!is_same && file.bytes == 0) write(file, "");
+    if (!is_same && file.bytes > 0) missing_.push_back({offset, file});
+    if (!is_same) missing_bytes += file.bytes;
     offset += file.bytes;
   }
-  std::ignore = ::ftruncate(lock_.get(), 0);
-  write_all(lock_, encoded_listing, lock_path_);
+  summary_ = fmt::format("fetching {} of the job's {} into {}", human_bytes(missing_bytes),
+                         human_bytes(offset), path_);
+  if (has_set_aside) summary_ += "; other files that were there are now in " + path_ + ".earlier";
 }
 
 // An earlier program may have left a link in the file's place.
@@ -128,11 +153,6 @@ void FolderCopy::write(const Listing::File& file, const std::string& content) co
   write_all(net::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                            file.is_executable ? 0777 : 0666)),
             content, file.path);
-}
-
-std::string FolderCopy::summary() const {
-  return fmt::format("the job's {} file{} in {} ({} fetched)", files_,
-                     files_ == 1 ? " is" : "s are", path_, human_bytes(fetched_bytes_));
 }
 
 }  // namespace hemiola::fleet

@@ -1,5 +1,6 @@
 // A machine's copy of the folder that the launcher shares (Listing). It stays for later runs of the
-// job, which fetch only the files that differ. Nothing outside of it is written or removed.
+// job, which fetch only the files that differ. Whatever else the program has left in it then moves
+// to PATH.earlier, because a cache or an output of another run would change the training.
 #pragma once
 
 #include <deque>
@@ -17,10 +18,11 @@ class FolderCopy {
 
   const std::string& path() const { return path_; }
   // These return what to request, if anything. On a new channel a transfer continues.
-  std::optional<Fetch> on_new_channel(const SharedJob& job);
+  std::optional<Fetch> on_new_channel(const SharedJob& job, const std::string& run_id);
   std::optional<Fetch> on(const Chunk& chunk);
   bool is_complete() const { return missing_.empty(); }
-  std::string summary() const;  // for the user
+  // For the user, once for each listing.
+  std::string take_summary() { return std::exchange(summary_, {}); }
 
  private:
   struct Missing {
@@ -30,15 +32,17 @@ class FolderCopy {
 
   std::optional<Fetch> request() const;
   void adopt(const std::string& encoded_listing);
+  // Returns whether there was anything.
+  bool set_aside_all_but(const Listing& listing) const;
   void require_safe(const Listing::File& file) const;
   void write(const Listing::File& file, const std::string& content) const;
 
   std::string path_, lock_path_;
-  net::Fd lock_;  // the file has the last listing
-  std::optional<uint64_t> hash_;
+  net::Fd lock_;         // the file has the last version_
+  std::string version_;  // names the run and its listing
   std::deque<Missing> missing_;
   std::string received_;  // of the first of these
-  uint64_t files_ = 0, fetched_bytes_ = 0;
+  std::string summary_;
 };
 
 }  // namespace hemiola::fleet

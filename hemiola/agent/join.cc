@@ -109,7 +109,7 @@ net::Address announced_address(const std::string& text) {
 int join_launcher(const JoinOptions& options, const LaunchOptions& launching) {
   fleet::AgentOptions agent{.name = host_name(),
                             .command = node_command_of(launching),
-                            .is_built_in = launching.command.empty(),
+                            .lacks_command = launching.command.empty(),
                             .asks = options.asks,
                             .slots = options.nodes,
                             .is_announced = !options.announce.empty()};

@@ -103,7 +103,8 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
   exec_words(command.words);
   if (state_.node == 0 || !startup.place.on_one_machine) {
     const char* error = std::strerror(errno);
-    std::fprintf(stderr, "hemiola: cannot start %s: %s\n", command.words[0].c_str(), error);
+    std::fprintf(stderr, "hemiola: cannot start %s: %s%s\n", command.words[0].c_str(), error,
+                 command.words[0].ends_with(".py") ? "; write `python` before it" : "");
   }
   ::_exit(kCannotExecute);
 }

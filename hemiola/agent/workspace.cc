@@ -53,7 +53,7 @@ fs::path name_at_launcher(const fs::path& path, const fs::path& run_folder) {
 
 std::string earlier_copy_of(const Welcome& welcome) {
   for (const std::string& name : names_in(kJoinedRuns)) {
-    const std::string copy = fs::path(kJoinedRuns) / name;
+    const std::string copy = fs::absolute(kJoinedRuns) / name;
     try {
       if (run_id_of_copy(copy) != welcome.run_id && has_checkpoint(copy) &&
           read_manifest(newest_checkpoint_in(copy + "/checkpoints")).job == welcome.job_name)
@@ -79,15 +79,10 @@ Workspace::Workspace(const Welcome& welcome, MachineId self) {
   }
   const std::string parent =
       path_.empty() ? fs::absolute(kJoinedRuns).string() : fleet_folder_in(path_);
-  make_folders(parent, disk());
-  // Several agents may share the parent.
   std::string folder;
-  for (int n = 0; !lock_; ++n) {
-    folder = parent + "/" + name_of_copy(welcome.run_id, n);
-    lock_ = try_to_lock(lock_path_ = folder + ".lock");
-    if (!is_there(lock_path_))
-      throw Error("cannot write into " + parent + "; join from a writable folder");
-  }
+  std::tie(folder, lock_) =
+      lock_numbered_folder(parent, [&](int n) { return name_of_copy(welcome.run_id, n); });
+  lock_path_ = folder + ".lock";
   if (::pread(lock_.get(), &predecessor_, sizeof self, 0) != sizeof self) predecessor_ = 0;
   if (::pwrite(lock_.get(), &self, sizeof self, 0) < 0)
     throw Error("cannot write " + lock_path_ + ": " + error_text(errno));

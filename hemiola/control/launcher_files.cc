@@ -14,8 +14,19 @@
 #include "hemiola/net/hmac.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
+namespace {
+
+// Opens or creates a file, and locks it. The result is empty if that fails.
+net::Fd try_to_lock(const std::string& path) {
+  net::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) file.reset();
+  return file;
+}
+
+}  // namespace
 
 bool has_launcher(const std::string& run_folder) {
   return has_open_attempt(run_folder) && !try_to_lock(fleet_folder_in(run_folder) + "/lock");
@@ -26,10 +37,15 @@ bool sees_launcher_files(const std::string& run_folder, const std::string& mark)
          read_regular_file(fleet_folder_in(run_folder) + "/mark") == mark;
 }
 
-net::Fd try_to_lock(const std::string& path) {
-  net::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) file.reset();
-  return file;
+std::pair<std::string, net::Fd> lock_numbered_folder(const std::string& parent,
+                                                     const std::function<std::string(int)>& name) {
+  make_folders(parent, disk());
+  for (int n = 0;; ++n) {
+    const std::string path = parent + "/" + name(n);
+    if (net::Fd lock = try_to_lock(path + ".lock")) return {path, std::move(lock)};
+    if (!is_there(path + ".lock"))
+      throw Error("cannot write into " + parent + "; join from a writable folder");
+  }
 }
 
 // It needs no sync, because it is of use only while the nodes run.

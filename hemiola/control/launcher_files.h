@@ -3,6 +3,8 @@
 // stranger's run folder cannot bring its own token.
 #pragma once
 
+#include <functional>
+
 #include "hemiola/control/messages.h"
 #include "hemiola/net/socket.h"
 #include "hemiola/unstable/storage/run_folder.h"
@@ -13,8 +15,10 @@ bool has_launcher(const std::string& run_folder);
 // Whether this path leads to the folder of the launcher with this mark, and not to a copy of it.
 bool sees_launcher_files(const std::string& run_folder, const std::string& mark);
 
-// Opens or creates a file, and locks it. The result is empty if that fails.
-net::Fd try_to_lock(const std::string& path);
+// Several agents may share `parent`. Returns the first path parent/name(n) that no other one uses,
+// and the locked file PATH.lock that says so. Throws Error.
+std::pair<std::string, net::Fd> lock_numbered_folder(const std::string& parent,
+                                                     const std::function<std::string(int)>& name);
 
 // Beside a machine's copy of a run is its agent's lock file, which has the agent's id and then the
 // launcher's attempt. With that the machine can become the launcher, and take over the nodes.

@@ -94,9 +94,10 @@ struct Status {
   bool is_uploading = false;  // if not, all files of the processes that have ended have arrived
   std::vector<Probe> probes;
   std::vector<ProcessState> processes;  // without the fields that the launcher has chosen
+  std::string working_directory, home;
   auto fields() {
     return std::tie(machine, predecessor, name, address, is_announced, slots, sees_run_folder,
-                    is_leaving, is_uploading, probes, processes);
+                    is_leaving, is_uploading, probes, processes, working_directory, home);
   }
 };
 
@@ -234,8 +235,9 @@ struct SavedAttempt {
     uint32_t node = 0, local_rank = 0;
     uint64_t instance = 0;
     bool joins_later = false, precedes_job = false;
+    std::string label;  // of the machine
     auto fields() {
-      return std::tie(machine, host, node, local_rank, instance, joins_later, precedes_job);
+      return std::tie(machine, host, node, local_rank, instance, joins_later, precedes_job, label);
     }
   };
   uint64_t id = 0;

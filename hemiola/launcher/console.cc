@@ -21,12 +21,13 @@ void Console::print(const Printed& printed, const std::string& machine) {
   events_.write(safe_for_terminal(printed.events));
   const std::string output = safe_for_terminal(printed.output);
   const std::string errors = safe_for_terminal(printed.errors);
-  if (output.empty() && errors.empty()) return;
+  const std::string both = output + errors;
+  if (both.empty()) return;
   show_bar("");
   output_.write(output);
   errors_.write(errors);
-  is_in_line_ = !(output + errors).ends_with('\n');
-  if (!machine.empty()) keep(output + errors, machine);
+  is_in_line_ = !both.ends_with('\n');
+  if (!machine.empty()) keep(both, machine);
 }
 
 // A log that cannot be written is no reason to disturb the job.

@@ -97,13 +97,10 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
 }
 
-// Nodes that are still running keep their files, so newcomers must get the same.
 std::optional<SharedFolder> Fleet::share_folder() const {
   if (!options_.shares_folder) return std::nullopt;
   const std::string pack = files_->pack_file();
-  print_notice(inherited_.processes.empty() || !is_there(pack)
-                   ? pack_working_folder(pack, token_)
-                   : "sharing the same files as the previous launcher");
+  print_notice(pack_working_folder(pack, token_, !inherited_.processes.empty()));
   return std::optional<SharedFolder>(std::in_place, pack, options_.command);
 }
 
@@ -174,6 +171,11 @@ JobStatus Fleet::status() const {
                    .state = state,
                    .checkpoint_age = results_.age_of_checkpoint(),
                    .machines = roster_.overview()};
+  const auto is_heard = [](const MachineStatus& machine) {
+    return !machine.nodes.empty() && machine.state != MachineState::silent;
+  };
+  if (status.state == "training" && std::ranges::none_of(status.machines, is_heard))
+    status.state = "out of contact";
   if (progress_) status.add(*progress_);
   return status;
 }
@@ -314,10 +316,11 @@ void Fleet::close(int exit_code) {
   const char* how = exit_code == kDoneStatus           ? "finished"
                     : exit_code == kStoppedEarlyStatus ? "been stopped"
                                                        : "failed";
+  // A run that fails early leaves no folder.
+  const std::string where = has_run(welcome_.run_folder) ? welcome_.run_folder : "the launcher";
   for (Connection& connection : connections_) {
     connection.send(Dismissal{
-        exit_code,
-        fmt::format("the job has {}; see {} on {}", how, welcome_.run_folder, host_name()), true});
+        exit_code, fmt::format("the job has {}; see {} on {}", how, where, host_name()), true});
   }
   // Closing first could discard the dismissals.
   for (const Instant end = steady_now() + kCloseLimit;
@@ -411,7 +414,7 @@ bool Fleet::send_bulk(Connection& to) {
   if (to.channel.is_congested()) return false;
   std::optional<Message> message;
   if (!to.to_share.empty()) {
-    if (auto chunk = shared_->read(to.to_share)) message = std::move(*chunk);
+    if (auto chunk = shared_->next_chunk(to.to_share)) message = std::move(*chunk);
     if (!message) to.channel.fail("it asked for a file that is not shared");
   } else if (!first_files_.empty() && to.machine == roster_.leader()) {
     message = first_files_.front().next_message();
@@ -464,7 +467,7 @@ bool Fleet::serve(Connection& from, Instant now) {
     roster_.remove(from.machine);
     has_news_ = true;
   } else if (roster_.has(from.machine)) {
-    notice(fmt::format("lost contact with {}: {}", roster_.status_of(from.machine).name,
+    notice(fmt::format("lost contact with {}: {}", roster_.label_of(from.machine),
                        from.channel.error()));
   }
   on_closed(from.address, now);
@@ -537,6 +540,7 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
   }
 
   if (from.machine == 0) {
+    results_.add_machine(status);
     if (Connection* old = connection_of(status.machine)) {
       old->machine = 0;
       old->channel.fail("it was replaced");
@@ -544,13 +548,16 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
     if (!first_files_.empty() && status.machine == roster_.leader())
       first_files_.front().on_new_channel();
     if (host < hosts_.size()) hosts_.on_attached(host);
-    if (roster_.has(status.machine) || (host == hosts_.size() && (!options_.task || has_begun_)))
-      notice(status.name + " has connected");
   }
+  const bool is_news =
+      from.machine == 0 &&
+      (roster_.has(status.machine) || (host == hosts_.size() && (!options_.task || has_begun_)));
   from.machine = status.machine;
   const bool is_faulty =
       files_ && !roster_.has(status.machine) && files_->is_faulty(lasting_name_of(status));
   roster_.on_status(status, from.id, std::move(addresses), host, now);
+  if (is_news && roster_.has(status.machine))
+    notice(roster_.label_of(status.machine) + " has connected");
   if (is_faulty) {
     roster_.refuse(
         status.machine,
@@ -568,7 +575,7 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
   if (answer->wants_chunks) return;
   if (!answer->error.empty()) {
     notice(fmt::format("cannot store a result of {}: {}",
-                       roster_.has(to.machine) ? roster_.status_of(to.machine).name : to.address,
+                       roster_.has(to.machine) ? roster_.label_of(to.machine) : to.address,
                        answer->error));
     if (!answer->may_retry) refusals_[uploads_of(to.machine).offer().target()] = answer->error;
   }

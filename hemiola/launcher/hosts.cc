@@ -126,7 +126,7 @@ void Hosts::become_agent(const HostSetup& setup, net::Fd parent) const try {
   const AgentOptions agent{.token = setup.token,
                            .name = setup.name,
                            .command = node_command_of(options_),
-                           .is_built_in = options_.command.empty(),
+                           .lacks_command = options_.command.empty(),
                            .slots = setup.slots,
                            .is_launchers = setup.is_launchers,
                            .address = listens ? net::Address::parse(setup.listen) : net::Address()};

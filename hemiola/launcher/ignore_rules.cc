@@ -20,7 +20,9 @@ bool matches(std::span<const std::string> parts, std::span<const std::string> na
 }  // namespace
 
 void IgnoreRules::add(const std::filesystem::path& folder, const std::string& text) {
-  std::istringstream lines(text);
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  std::istringstream lines(
+      text.substr(text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
   for (std::string line; std::getline(lines, line);) {
     while (line.ends_with('\r') || (line.ends_with(' ') && !line.ends_with("\\ "))) line.pop_back();
     if (line.empty() || line.starts_with('#')) continue;

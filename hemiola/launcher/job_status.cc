@@ -18,6 +18,7 @@ namespace {
 const char* state_name(MachineState state) {
   constexpr std::array kNames = {"training", "starting", "joining", "standby", "waiting",
                                  "silent",   "leaving",  "left",    "lost",    "refused"};
+  static_assert(kNames.size() == static_cast<size_t>(MachineState::refused) + 1);
   return kNames.at(static_cast<size_t>(state));
 }
 
@@ -62,7 +63,7 @@ void JobStatus::add(const JobProgress& progress) {
     if (known->bytes_per_second > 0) machine.bytes_per_second = known->bytes_per_second;
     if (!trains || members == 1) continue;
     machine.share = known->share;
-    machine.reason = reason_in(known->verdict);
+    if (machine.reason.empty()) machine.reason = reason_in(known->verdict);
   }
 }
 

@@ -76,7 +76,7 @@ int run_task(const EngineConfig& config, const LaunchOptions& options, const std
   return fleet::run_dialling_agent({.token = token,
                                     .name = host_name(),
                                     .command = node_command_of(own),
-                                    .is_built_in = own.command.empty(),
+                                    .lacks_command = own.command.empty(),
                                     .slots = options.own_nodes.value_or(1),
                                     .patience = config.cluster.join_timeout,
                                     .scheduler_job = options.task->job},

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "hemiola/control/run_identity.h"
+#include "hemiola/control/scheduler.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
@@ -124,6 +125,20 @@ std::optional<double> Results::age_of_checkpoint() const {
   return std::nullopt;
 }
 
+// A name in files/ is a path within a machine's working folder, or else a whole path, which the
+// script may have given relative to that folder or to the home folder.
+std::vector<std::filesystem::path> Results::paths_meant_by(
+    const std::filesystem::path& name) const {
+  const std::filesystem::path whole = "/" / name;
+  std::vector<std::filesystem::path> paths = {name, whole};
+  for (const auto& [working, home] : folders_) {
+    paths.push_back(whole.lexically_relative(working));
+    if (whole.string().starts_with(home + "/"))
+      paths.push_back(environment()["HOME"] / whole.lexically_relative(home));
+  }
+  return paths;
+}
+
 // The file is not replaced, because a machine could then choose any, such as the script.
 std::string Results::find_outdated_file() const {
   const std::filesystem::path files = run_ + "/files";
@@ -132,11 +147,11 @@ std::string Results::find_outdated_file() const {
        at.increment(error)) {
     if (!at->is_regular_file(error)) continue;
     const std::filesystem::path name = at->path().lexically_relative(files);
-    for (const std::filesystem::path& file : {name, "/" / name}) {
+    for (const std::filesystem::path& file : paths_meant_by(name)) {
       if (!is_outdated_by(file, at->path())) continue;
       return fmt::format(
           "training is complete, but {} is not its result: no node was on this machine to write "
-          "it, so the new one is {}; move the files from {} into place",
+          "it, so the new one is {}; move or merge the files from {} into place",
           file.string(), at->path().string(), files.string());
     }
   }

@@ -6,9 +6,12 @@
 #pragma once
 
 #include <array>
+#include <filesystem>
+#include <set>
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
+#include "hemiola/control/messages.h"
 #include "hemiola/control/uploads.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
@@ -26,6 +29,9 @@ class Results {
   IncomingFiles::Place place_for(const Offer& offer, Role sender) const;
   uint32_t next_checkpoint() const;
   std::optional<double> age_of_checkpoint() const;  // of the newest, in seconds
+  void add_machine(const Status& status) {
+    folders_.insert({status.working_directory, status.home});
+  }
   // Describes a file of this machine that could pass for a result, because it has the path at which
   // another machine has saved a newer one. Empty if there is none.
   std::string find_outdated_file() const;
@@ -35,11 +41,13 @@ class Results {
  private:
   IncomingFiles::Place place_for_checkpoint(Manifest manifest) const;
   std::optional<Manifest> newest_checkpoint() const;
+  std::vector<std::filesystem::path> paths_meant_by(const std::filesystem::path& name) const;
 
   const std::string run_, checkpoints_;
   const uint32_t keep_;
   const NumberRange damaged_;
   const ProgressOf progress_of_;
+  std::set<std::pair<std::string, std::string>> folders_;  // working and home, of the machines
 };
 
 }  // namespace hemiola::fleet

@@ -50,7 +50,7 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                             .peer = {p.machine},
                             .last_heard = now,
                             .is_admitted = true};
-    give_label(machines_[p.machine]);
+    machines_[p.machine].label = p.label;
     places_[p.node] = {p.machine, p.local_rank};
     const ProcessState state{.node = p.node,
                              .instance = p.instance,
@@ -74,7 +74,7 @@ SavedAttempt Roster::to_save() const {
   for (const auto& [node, p] : processes_) {
     const uint32_t local_rank = places_.contains(node) ? places_.at(node).local_rank : 0;
     saved.processes.push_back({p.machine, p.state.host, node, local_rank, p.state.instance,
-                               p.state.joins_later, p.state.precedes_job});
+                               p.state.joins_later, p.state.precedes_job, label_of(p.machine)});
   }
   return saved;
 }
@@ -85,9 +85,8 @@ SavedAttempt Roster::to_save() const {
 void Roster::give_label(Machine& machine) {
   if (!machine.label.empty()) return;
   const std::string name = as_file_name(machine.status.name);
-  std::string label = name;
-  if (const MachineId before = machine.status.predecessor; has(before))
-    std::swap(machines_.at(before).label, label = "");
+  const MachineId before = machine.status.predecessor;
+  std::string label = has(before) ? std::exchange(machines_.at(before).label, "") : "";
   for (int n = 1; label.empty() || machine_labelled(label) != 0; ++n)
     label = n == 1 ? name : fmt::format("{}-{}", name, n);
   machine.label = label;
@@ -134,6 +133,8 @@ MachineStatus Roster::describe(const Machine& machine) const {
       set(starting, "its program has not called join() yet");
     }
   }
+  if (machine.status.is_uploading && status.state == training)
+    status.reason = "it is sending files to the launcher";
   if (!machine.is_admitted) set(starting, "its links are being tested");
   if (machine.status.is_leaving) set(leaving, "");
   if (machine.peer.channel == 0 || now_ - machine.last_heard > kOutage)
@@ -320,7 +321,7 @@ void Roster::admit_if_tested(Machine& machine) {
 
 void Roster::refuse(MachineId machine, const std::string& problem) {
   if (!has(machine)) return;
-  notices_.push_back(fmt::format("refused {}: {}", status_of(machine).name, problem));
+  notices_.push_back(fmt::format("refused {}: {}", label_of(machine), problem));
   dismissals_[machine] = {kFailedStatus, problem + "; the job goes on without this machine"};
   remove(machine);
 }

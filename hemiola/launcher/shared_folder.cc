@@ -3,12 +3,15 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <sstream>
 
+#include "hemiola/control/scheduler.h"
 #include "hemiola/launcher/ignore_rules.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/human.h"
@@ -25,31 +28,64 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr uint64_t kPackChunkBytes = 64 << 10;
+constexpr size_t kShownNames = 6;
 
 std::string first_few(std::vector<std::string> names) {
-  constexpr size_t kShown = 6;
-  if (names.size() > kShown) {
-    names[kShown - 1] = fmt::format("{} more", names.size() - kShown + 1);
-    names.resize(kShown);
+  if (names.size() > kShownNames) {
+    names[kShownNames - 1] = fmt::format("{} more", names.size() - kShownNames + 1);
+    names.resize(kShownNames);
   }
   return fmt::format("{}", fmt::join(names, ", "));
 }
 
-// The rules of the folders between the repository's root and `folder`, if it is in a repository.
-IgnoreRules rules_above(fs::path folder) {
+std::string text_behind_links(const fs::path& file) {
+  std::error_code is_absent;
+  return read_regular_file(fs::canonical(file, is_absent));
+}
+
+// git's setting core.excludesFile, if the user's own configuration has it, or else its default.
+fs::path users_ignore_file() {
+  Environment variables = environment();
+  const fs::path home = variables["HOME"], given = variables["XDG_CONFIG_HOME"];
+  const fs::path folder = (given.empty() ? home / ".config" : given) / "git";
+  std::string path = folder / "ignore";
+  for (const fs::path& file : {folder / "config", home / ".gitconfig"}) {
+    std::istringstream lines(text_behind_links(file));
+    for (std::string line; std::getline(lines >> std::ws, line);) {
+      constexpr std::string_view kKey = "excludesfile";
+      if (::strncasecmp(line.c_str(), kKey.data(), kKey.size()) != 0) continue;
+      path = line.erase(0, line.find_first_not_of(" \t=\"", kKey.size()));
+      path.erase(path.find_last_not_of(" \t\r\"") + 1);
+    }
+  }
+  return path.starts_with("~/") ? home / path.substr(2) : fs::path(path);
+}
+
+// The user's rules, and if `folder` is in a repository, those from its root to the folder's parent.
+IgnoreRules rules_above(const fs::path& folder) {
   std::vector<fs::path> above;
-  while (!is_there(folder / ".git")) {
-    if (folder == folder.root_path()) return {};
-    above.insert(above.begin(), folder = folder.parent_path());
+  fs::path root = folder;
+  while (!is_there(root / ".git") && root != root.root_path())
+    above.insert(above.begin(), root = root.parent_path());
+  if (!is_there(root / ".git")) {
+    root = folder;
+    above.clear();
   }
   IgnoreRules rules;
+  rules.add(root, text_behind_links(users_ignore_file()));
+  rules.add(root, text_behind_links(root / ".git/info/exclude"));
   for (const fs::path& one : above) rules.add(one, read_regular_file(one / ".gitignore"));
   return rules;
 }
 
+using Hashes = std::map<std::string, uint64_t>;  // by path
+
 class FolderWalk {
  public:
-  FolderWalk() { visit(root_, rules_above(root_)); }
+  // If `earlier` is set, only its paths count.
+  explicit FolderWalk(const std::optional<Hashes>& earlier) : earlier_(earlier) {
+    visit(root_, rules_above(root_));
+  }
 
   // The entries of the working folder, the largest first.
   std::string summary() const {
@@ -86,6 +122,8 @@ class FolderWalk {
         left_out.push_back(inside + (is_folder ? "/" : fs::is_symlink(status) ? " (a link)" : ""));
       } else if (is_folder) {
         visit(path, rules);
+      } else if (earlier_ && !earlier_->contains(inside)) {
+        left_out.push_back(inside + " (new)");
       } else {
         add({inside, fs::file_size(path, error), 0,
              (status.permissions() & fs::perms::owner_exec) != fs::perms::none});
@@ -103,14 +141,24 @@ class FolderWalk {
         human_bytes(Listing::kMaxBytes), Listing::kMaxFiles, summary()));
   }
 
+  const std::optional<Hashes>& earlier_;
   const fs::path root_ = fs::current_path();
   uint64_t bytes_ = 0;
 };
 
 }  // namespace
 
-std::string pack_working_folder(const std::string& pack, const std::string& token) {
-  FolderWalk walk;
+std::string pack_working_folder(const std::string& pack, const std::string& token,
+                                bool takes_over) {
+  std::optional<Hashes> earlier;
+  if (takes_over && is_there(pack)) {
+    const SharedFolder previous(pack, {});
+    earlier.emplace();
+    for (const Listing::File& file : previous.listing().files) (*earlier)[file.path] = file.hash;
+  }
+  FolderWalk walk(earlier);
+  std::vector<std::string> changed;
+  std::string names;
   Listing listing;
   Publisher out(pack);
   PackRange end;
@@ -129,6 +177,8 @@ std::string pack_working_folder(const std::string& pack, const std::string& toke
     end.offset += file.bytes = content.size();
     file.hash = hash_bytes(content);
     listing.files.push_back(file);
+    names += file.path + "\n";
+    if (earlier && earlier->at(file.path) != file.hash) changed.push_back(file.path);
   }
   const Bytes encoded = encode_message(listing);
   end.bytes = encoded.size();
@@ -136,9 +186,16 @@ std::string pack_working_folder(const std::string& pack, const std::string& toke
   out.write(&end, sizeof end);
   out.commit();
   walk.files = std::move(listing.files);
-  return fmt::format("sharing {} file{} of {}: {}{}", walk.files.size(),
-                     walk.files.size() == 1 ? "" : "s", fs::current_path().string(), walk.summary(),
-                     walk.left_out.empty() ? "" : "\n  left out: " + first_few(walk.left_out));
+  publish_file(pack + ".txt", names);
+  std::string text =
+      fmt::format("sharing {} file{} of {}: {}", walk.files.size(),
+                  walk.files.size() == 1 ? "" : "s", fs::current_path().string(), walk.summary());
+  if (walk.files.size() > kShownNames) text += "\n  the list is in " + pack + ".txt";
+  if (!walk.left_out.empty())
+    text += "\n  left out, so other machines will not find it: " + first_few(walk.left_out);
+  if (!changed.empty())
+    text += "\n  changed, except for the nodes that are still running: " + first_few(changed);
+  return text;
 }
 
 SharedFolder::SharedFolder(const std::string& pack, const std::vector<std::string>& command)
@@ -150,10 +207,10 @@ SharedFolder::SharedFolder(const std::string& pack, const std::vector<std::strin
   job_.hash = hash_bytes(*listing);
   // The copies are in another place.
   const std::string here = fs::current_path() / "";
-  const Listing shared = decode_as<Listing>(*listing).value_or(Listing());
+  listing_ = decode_as<Listing>(*listing).value_or(Listing());
   for (std::string& word : job_.command) {
     if (word.starts_with(here) &&
-        std::ranges::count(shared.files, word.substr(here.size()), &Listing::File::path) > 0)
+        std::ranges::count(listing_.files, word.substr(here.size()), &Listing::File::path) > 0)
       word.replace(0, here.size(), "./");
   }
 }
@@ -166,7 +223,7 @@ std::optional<std::string> SharedFolder::read(PackRange range) const {
   return got == std::ssize(bytes) ? std::optional(std::move(bytes)) : std::nullopt;
 }
 
-std::optional<Chunk> SharedFolder::read(std::deque<PackRange>& ranges) const {
+std::optional<Chunk> SharedFolder::next_chunk(std::deque<PackRange>& ranges) const {
   PackRange& rest = ranges.front();
   const PackRange next{rest.offset, std::min(rest.bytes, kPackChunkBytes)};
   rest = {rest.offset + next.bytes, rest.bytes - next.bytes};

@@ -1,5 +1,5 @@
-// The launcher's side of --share: a snapshot of its working folder, as a pack (Listing). Machines
-// that join later thus get the same files, even if the user has gone on editing.
+// The launcher's side of --share: a snapshot of its working folder, as a pack (Listing). Other
+// machines thus get the same files whenever they join, even if the user has gone on editing.
 #pragma once
 
 #include <deque>
@@ -9,10 +9,11 @@
 
 namespace hemiola::fleet {
 
-// Packs the working folder, without what .gitignore names, hidden files, links, virtual
-// environments, runs, and files that contain `token`. Returns lines that tell the user what is
-// shared. Throws Error.
-std::string pack_working_folder(const std::string& pack, const std::string& token);
+// Packs the working folder, without what git ignores, hidden files, links, virtual environments,
+// runs, and files that contain `token`. A launcher that `takes_over` keeps to the paths of the
+// previous pack, because the job has written its own output into the folder since. Returns lines
+// that tell the user what is shared. Throws Error.
+std::string pack_working_folder(const std::string& pack, const std::string& token, bool takes_over);
 
 class SharedFolder {
  public:
@@ -20,14 +21,16 @@ class SharedFolder {
   SharedFolder(const std::string& pack, const std::vector<std::string>& command);
 
   const SharedJob& job() const { return job_; }
+  const Listing& listing() const { return listing_; }
   // Takes the next bytes from the first range. Returns nothing if that is not in the pack.
-  std::optional<Chunk> read(std::deque<PackRange>& ranges) const;
+  std::optional<Chunk> next_chunk(std::deque<PackRange>& ranges) const;
 
  private:
   std::optional<std::string> read(PackRange range) const;
 
   const net::Fd pack_;
   SharedJob job_;
+  Listing listing_;
 };
 
 }  // namespace hemiola::fleet

@@ -43,7 +43,7 @@ class Sharing : public testing::Test {
   // Returns the machine's files. Each chunk is lost with its channel with the given probability.
   Files share(double loss = 0) {
     std::filesystem::current_path(launcher_.path(""));
-    pack_working_folder(launcher_.path(".pack"), "the token");
+    pack_working_folder(launcher_.path(".pack"), "the token", takes_over_);
     const SharedFolder shared(launcher_.path(".pack"), {"true"});
     FolderCopy copy = new_copy();
     Random random(1);
@@ -52,11 +52,11 @@ class Sharing : public testing::Test {
       if (fetch) ranges.assign(fetch->ranges.begin(), fetch->ranges.end());
     };
     received_ = 0;
-    for (take(copy.on_new_channel(shared.job())); !ranges.empty();) {
-      const Chunk chunk = shared.read(ranges).value();
+    for (take(copy.on_new_channel(shared.job(), run_id_)); !ranges.empty();) {
+      const Chunk chunk = shared.next_chunk(ranges).value();
       const bool is_lost = random.chance(loss);
       received_ += is_lost ? 0 : chunk.bytes.size();
-      take(is_lost ? copy.on_new_channel(shared.job()) : copy.on(chunk));
+      take(is_lost ? copy.on_new_channel(shared.job(), run_id_) : copy.on(chunk));
     }
     EXPECT_TRUE(copy.is_complete());
     received_ -= shared.job().listing.bytes;
@@ -66,6 +66,8 @@ class Sharing : public testing::Test {
   const Path directory_ = std::filesystem::current_path();
   const test::TempFolder launcher_, machine_;
   uint64_t received_ = 0;  // of files
+  std::string run_id_ = "1";
+  bool takes_over_ = false;
 };
 
 TEST_F(Sharing, Each_byte_is_sent_once_through_broken_channels_and_later_runs) {
@@ -80,6 +82,33 @@ TEST_F(Sharing, Each_byte_is_sent_once_through_broken_channels_and_later_runs) {
   std::filesystem::remove_all(launcher_.path("b"));
   put("b", "now a file");
   EXPECT_EQ(share(), (Files{{"a", "2"}, {"b", "now a file"}, {"empty", ""}}));
+}
+
+TEST_F(Sharing, Another_run_finds_nothing_that_the_program_has_left) {
+  put("src/a", "1");
+  share();
+  const Path copy = new_copy().path();
+  const Files left = {{".cache", "x"}, {"out/model", "x"}, {"src/cache", "x"}};
+  Files kept = {{".venv/a", "x"}, {"runs/a", "x"}, {"src/a", "1"}}, all = left;
+  all.insert(kept.begin(), kept.end());
+  for (const auto& [name, content] : all) {
+    std::filesystem::create_directories((copy / name).parent_path());
+    std::ofstream(copy / name) << content;
+  }
+  EXPECT_EQ(share(), all);
+  run_id_ = "2";
+  EXPECT_EQ(share(), kept);
+  EXPECT_EQ(received_, 0u);
+  EXPECT_EQ(files_in(copy.string() + ".earlier"), left);
+}
+
+TEST_F(Sharing, A_launcher_that_takes_over_shares_the_edits_but_not_the_output) {
+  put("train.py", "old");
+  share();
+  put("train.py", "new");
+  put("output/checkpoint", "x");
+  takes_over_ = true;
+  EXPECT_EQ(share(), (Files{{"train.py", "new"}}));
 }
 
 TEST_F(Sharing, Hidden_files_links_runs_environments_and_tokens_stay_at_the_launcher) {
@@ -106,7 +135,7 @@ TEST_F(Sharing, A_malicious_launcher_changes_nothing_outside_the_copy) {
     std::filesystem::create_symlink(launcher_.path(""), copy.path() + "/folder", exists);
     std::filesystem::create_symlink(launcher_.path("precious"), copy.path() + "/file", exists);
     const std::string listing = as_text(encode_message(Listing{{file}}));
-    copy.on_new_channel({{"true"}, {0, listing.size()}, hash_bytes(listing)});
+    copy.on_new_channel({{"true"}, {0, listing.size()}, hash_bytes(listing)}, run_id_);
     copy.on({listing});
     copy.on({"new"});
     return copy.path();

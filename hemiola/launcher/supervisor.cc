@@ -219,12 +219,13 @@ class Supervisor {
         return {false, fmt::format("node {} is not running, or is already leaving\n", n)};
       }
     }
-    const std::vector<fleet::MachineStatus> machines = roster_.overview();
+    const auto nodes_of = [machines = roster_.overview()](const std::string& name) {
+      return std::ranges::find(machines, name, &fleet::MachineStatus::name)->nodes;
+    };
     for (const std::string& name : wanted.machines) {
       if (roster_.machine_labelled(name) == 0 || name.empty())
         return {false, fmt::format("the job has no machine `{}`; see `hemiola status`\n", name)};
-      for (const uint32_t n : std::ranges::find(machines, name, &fleet::MachineStatus::name)->nodes)
-        std::erase(staying, n);
+      for (const uint32_t n : nodes_of(name)) std::erase(staying, n);
     }
     // If none are named, the nodes with the highest numbers leave.
     const bool names_none = wanted.nodes.empty() && wanted.machines.empty();
@@ -248,6 +249,8 @@ class Supervisor {
     }
     for (const std::string& name : wanted.machines) {
       const bool is_connected = job_.fleet.ask_to_leave(roster_.machine_labelled(name));
+      if (is_connected)
+        std::ranges::copy(nodes_of(name), std::inserter(asked_to_leave_, asked_to_leave_.end()));
       response.ok = response.ok && is_connected;
       response.text +=
           is_connected ? "asked " + name + " to leave\n" : name + " is not connected\n";

@@ -277,10 +277,9 @@ void Run::fail(const std::exception& error) {
 void Run::log(const std::vector<Metric>& metrics) { worker_.epochs.log(metrics); }
 void Run::plot(const std::vector<Metric>& metrics) {
   worker_.slot.try_once([&](runtime::WorkerGeneration& generation) {
-    if (worker_.position.target()) return;
-    if (runtime::RunReport* report = generation.report()) return report->plot(metrics);
-    if (generation.is_writer() && generation.node.recorder)
-      generation.node.recorder->observe(MetricsPlotted{metrics});
+    if (worker_.position.target() || !generation.is_writer()) return;
+    if (generation.node.recorder) generation.node.recorder->observe(MetricsPlotted{metrics});
+    events().emit(MetricsPlotted{metrics});
   });
 }
 std::span<const EpochRecord> Run::history() const { return worker_.records.all(); }

@@ -89,7 +89,7 @@ std::set<std::string> names_of_exports(const Manifest& model) {
 
 void check_run_folder(const std::string& folder) {
   constexpr std::string_view kOwnNames[] = {"lock",  "launcher", "summary.json", "metrics.jsonl",
-                                            "model", "export",   ".offer",       ".logs"};
+                                            "model", "export",   ".offer",       kLogsFolder};
   for (const std::string& name : names_in(folder)) {
     const std::string final_name = name.substr(0, name.find(".part"));
     if (std::ranges::count(kOwnNames, final_name) > 0 || name.starts_with(".node-")) {
@@ -188,7 +188,8 @@ std::vector<std::string> files_of_run(const std::string& folder) {
     if (saved.contains(name) || is_shard_or_temporary(name)) add("model/" + name);
   }
   for (const std::string& name : names_of_exports(model)) add("export/" + name);
-  for (const std::string& name : names_in(folder + "/.logs")) add(".logs/" + name);
+  for (const std::string& name : names_in(folder + "/" + kLogsFolder))
+    add(kLogsFolder + ("/" + name));
   return files;
 }
 

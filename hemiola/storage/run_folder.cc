@@ -293,13 +293,13 @@ void RunFolder::remove(const std::string& folder) {
     if (error) throw Error("cannot delete " + file + ": " + error.message());
   }
   fs::remove_all(fleet_folder_in(folder), error);
-  for (const char* name : {"/model", "/export", "/.logs"})
-    fs::remove(folder + name, error);  // if empty
+  for (const char* name : {"model", "export", kLogsFolder})
+    fs::remove(folder + "/" + name, error);  // if empty
 }
 
 std::string fleet_folder_in(const std::string& folder) { return folder + "/.fleet"; }
 
-std::string logs_folder_in(const std::string& folder) { return folder + "/.logs"; }
+std::string logs_folder_in(const std::string& folder) { return folder + "/" + kLogsFolder; }
 
 bool has_open_attempt(const std::string& folder) {
   return was_made_here(fleet_folder_in(folder)) && is_there(fleet_folder_in(folder) + "/attempt");

@@ -79,7 +79,7 @@ struct EpochFinished {
   uint32_t epochs = 0;  // planned; 0 if the number is not known in advance
 };
 
-// The program on the leader has called Run::plot().
+// The worker that Run::is_writer() has called Run::plot().
 struct MetricsPlotted {
   std::vector<Metric> metrics;
 };

@@ -216,7 +216,7 @@ class Run {
   // program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
   // Adds points only to the learning curves in the run's report. Any worker may call it at any
-  // time, but its values are plotted only if is_leader() or is_writer().
+  // time, but its values are plotted only if is_writer().
   void plot(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;

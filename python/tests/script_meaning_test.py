@@ -40,8 +40,10 @@ for epoch in accelerator.epochs(1):
         total += (accelerator.gather(loss) if "gathers" in sys.argv else loss).item()
         accelerator.backward(loss); optimizer.step(); optimizer.zero_grad()
         bar.update(accelerator.sync_gradients)
+    if "prints" in sys.argv:
+        accelerator.print(f"loss: {total}")
     accelerator.log({"train_loss": total if "sums" in sys.argv else accelerator.step_loss})
-print("own bar:", not bar.disable)
+assert bar.disable or bar.n == 10
 """
 BEST_MODEL = """
 import transformers_program as program
@@ -95,7 +97,8 @@ def test_a_checkpoint_with_another_seed_names_the_one_that_resumes_it():
         order_and_noise(folder="run", resume=True)
 
 
-@pytest.mark.parametrize("habit, warns", [("gathers", True), ("sums", True), ("reads", False)])
+@pytest.mark.parametrize("habit, warns", [("gathers", True), ("sums", True), ("prints", True),
+                                          ("reads", False)])
 def test_a_loss_of_only_some_micro_batches_causes_a_warning(habit, warns):
     write_script(ACCELERATE)
     errors = subprocess.run([*COMMAND, "run", "-n", "2", sys.executable, "train.py", habit],
@@ -109,12 +112,13 @@ def test_a_job_shows_one_progress_bar(has_own):
     terminal, its_end = pty.openpty()
     shown = b""
     with subprocess.Popen([*COMMAND, "run", "-n", "2", sys.executable, "train.py",
-                           *["bar"] * has_own], stdout=its_end, stderr=its_end):
+                           *["bar"] * has_own], stdout=its_end, stderr=its_end) as job:
         os.close(its_end)
         with contextlib.suppress(OSError):
             while part := os.read(terminal, 65536):
                 shown += part
-    assert shown.count(b"own bar: True") == has_own
+    assert job.returncode == 0
+    assert shown.count(b"| 10/10") in ((1, 2) if has_own else (0,))  # close() may draw it again
     assert bool(re.search(rb"\r\[#* *\] step \d+ of 10", shown)) != has_own
 
 
@@ -134,6 +138,19 @@ def test_every_machine_loads_the_best_model_without_a_shared_disk():
 @pytest.mark.parametrize("loop", ["trainer", "break"])
 def test_memory_does_not_peak_after_the_last_step(loop):
     subprocess.run([sys.executable, "-c", PEAK, loop], check=True)
+
+
+def test_alone_the_last_result_takes_no_memory_during_the_micro_batches():
+    def resident():
+        return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE")
+
+    model = torch.nn.Linear(4000, 4000)  # 64 MB
+    with hemiola.torch.join(model, torch.optim.SGD(model.parameters()), quiet=True) as run:
+        for step in run.loader(torch.ones(3, 4000), 1, 1):
+            for x in step:
+                before = resident()
+                model(x).sum().backward()
+            assert resident() - before > 50e6
 
 
 @pytest.mark.parametrize("page, word", [("accelerate", "index"), ("frameworks", "Fabric")])

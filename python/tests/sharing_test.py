@@ -21,7 +21,7 @@ from network import Network, needs
 IGNORED = "*.log\n!keep.log\n/top\nbuild/\ndocs/**/*.tmp\nc?che\n[xy].bin\n\\#odd\na/**\n# own\n"
 FILES = ("train.py a.log keep.log top sub/top sub/b.log sub/keep.log build/x sub/build docs/x.tmp "
          "docs/d/e/x.tmp sub/docs/x.tmp cache/x x.bin z.bin #odd a/b/c sub/a/b sub/own sub/d/own "
-         "own secret sub/mine.log").split()
+         "own secret sub/mine.log local global").split()
 BAR = """
 import time, hemiola.torch, torch
 model = torch.nn.Linear(1, 1)
@@ -66,18 +66,26 @@ def sharing(*command):
             launcher.terminate()
 
 
-def test_the_shared_files_are_those_that_git_does_not_ignore():
+@pytest.mark.parametrize("users_rules", [".config/git/ignore", "named in .gitconfig"])
+def test_the_shared_files_are_those_that_git_does_not_ignore(users_rules, monkeypatch):
     needs("git")
+    monkeypatch.setenv("HOME", os.getcwd())
+    monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
+    os.makedirs(".config/git")
+    Path(users_rules).write_text("global\n")
+    if ".gitconfig" in users_rules:
+        Path(".gitconfig").write_text(f'[core]\n\texcludesFile = "~/{users_rules}"\n')
     for name in FILES:
         Path("project", name).parent.mkdir(parents=True, exist_ok=True)
         Path("project", name).touch()
-    Path(".gitignore").write_text("secret\n")
+    Path(".gitignore").write_text("\ufeffsecret\n")
     Path("project/.gitignore").write_text(IGNORED)
     Path("project/sub/.gitignore").write_text("/own\n!mine.log\n")
     subprocess.run(["git", "init", "--quiet"], check=True)
-    listed = subprocess.check_output(
-        ["git", "ls-files", "--others", "--exclude-per-directory=.gitignore"], cwd="project",
-        text=True).split()
+    os.makedirs(".git/info", exist_ok=True)
+    Path(".git/info/exclude").write_text("local\n")
+    listed = subprocess.check_output(["git", "ls-files", "--others", "--exclude-standard"],
+                                     cwd="project", text=True).split()
     with sharing("true") as join:
         join("--yes")
     copy = Path("runs/.shared/true-0")
@@ -92,7 +100,7 @@ def test_a_shared_command_runs_only_with_consent():
         for answer in "", "\n", "no\n":
             refused = join(input=answer)
             assert refused.returncode == 1 and "touch /" in refused.stderr
-            assert not Path("ran").exists()
+            assert not Path("ran").exists() and not Path("runs").exists()
         join(input="y\n")
         assert Path("ran").exists()
 
@@ -136,17 +144,38 @@ def test_the_status_follows_a_join_a_loss_and_a_leave_and_the_logs_are_kept(netw
         return status["step"] and status["checkpoint_age_seconds"] and min(shares[:2]) > 0
 
     fleet.wait_until(is_complete)
-    assert "\x1b" not in ask(fleet, "status", "run").stdout
+    watcher = subprocess.Popen([*fleet.home.enter, *COMMAND, "status", "run", "--watch"],
+                               stdout=subprocess.PIPE, text=True)
     assert ask(fleet, "leave", "--out=run", "nobody").returncode == 1
     assert ask(fleet, "leave", "--out=run", "a").returncode == 0
     assert exit_codes(agents[0]) == [130]
     c.vanish()
     fleet.wait_until(lambda: states(fleet) == {"a": "left", "b": "training", "c": "lost"})
     fleet.finish(agents[1])
+    watched = watcher.communicate()[0]
+    assert watcher.returncode == 0 and watched.endswith("finished\n") and "\x1b" not in watched
     assert ask(fleet, "status", "run").returncode == 1
     assert "epoch 1 " in ask(fleet, "logs", "run", "a").stdout
     assert "epoch 1 " not in ask(fleet, "logs", "run", "b").stdout
     assert "result:" in ask(fleet, "logs", "run", "b").stdout
+
+
+def test_machines_of_one_name_keep_their_numbers_and_the_last_one_may_not_leave(network):
+    fleet = Fleet(network.public("launcher"))
+    fleet.listen()
+    agents = []
+    for machine in map(network.public, "abc"):
+        machine.shell("hostname gpu")
+        agents.append(fleet.join(machine))
+        fleet.wait_until(lambda: list(states(fleet).values()) == len(agents) * ["training"])
+    assert ask(fleet, "leave", "--out=run", "gpu").returncode == 0
+    assert exit_codes(agents[0]) == [130]
+    fleet.kill_launcher()
+    fleet.listen("--resume")
+    fleet.wait_until(lambda: states(fleet) == {"gpu-2": "training", "gpu-3": "training"})
+    answers = [ask(fleet, "leave", "--out=run", name).returncode for name in ("gpu-2", "gpu-3")]
+    assert answers == [0, 1] and exit_codes(agents[1]) == [130]
+    fleet.finish(agents[2])
 
 
 def test_the_launcher_draws_the_progress_of_a_remote_leader(network):
@@ -187,6 +216,23 @@ def test_an_older_file_does_not_pass_for_the_result_of_another_machine(network):
     assert exit_codes(fleet.launcher, fleet.join(network.public("a"))) == [1, 1]
     assert "run/files/model.safetensors" in Path("launcher.log").read_text()
     assert (fleet.home.disk / "model.safetensors").read_text() == "an earlier model"
+
+
+@pytest.mark.parametrize("old, saving", [
+    ("model", "run.save('../model')"), ("model", "run.save(os.path.expanduser('~/model'))"),
+    ("project/model", "run.once(lambda: open('model', 'w').close())")])
+def test_nor_does_one_that_the_script_names_otherwise_or_writes_itself(network, old, saving):
+    fleet, machine = Fleet(network.public("launcher")), network.public("a")
+    (fleet.home.disk / "project").mkdir()
+    (fleet.home.disk / old).write_text("an earlier model")
+    fleet.home.enter += ["env", "--chdir=project", f"HOME={Path('home').absolute()}"]
+    machine.enter += [f"HOME={Path('home', 'other').absolute()}"]
+    fleet.launcher = fleet.start(
+        fleet.home, "run", f"--listen={PORT}", "-n", "0", "--share", sys.executable, "-c",
+        f"import os, hemiola\nrun = hemiola.join()\nrun.state('x', {{'a': 1}})\n{saving}")
+    agent = fleet.start(machine, "join", f"{fleet.home.address}:{PORT}", "--yes")
+    assert exit_codes(fleet.launcher, agent) == [1, 1]
+    assert "model is not its result" in Path("launcher.log").read_text()
 
 
 def test_a_machine_keeps_its_own_number_of_threads(network):

@@ -72,7 +72,10 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
   }
   if (const std::string mismatch = difference(join.job_summary, here.job_summary);
       !mismatch.empty()) {
-    return node_name + " runs a different job: " + mismatch;
+    return node_name + " runs a different job: " + mismatch +
+           (mismatch.starts_with("job.seed ")
+                ? "; give torch.manual_seed() the same number everywhere, or call join(seed=...)"
+                : "");
   }
   if (join.workers == 0 || join.workers > 65536) {
     return fmt::format("{} has {} workers, but must have 1 to 65536", node_name, join.workers);

@@ -37,7 +37,6 @@ class RunReport {
   // Deletes the summary of the earlier attempt. Idempotent.
   void begin_new_work();
   void progress(const LiveState& state);
-  void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
   // `records` has all epochs so far. Those that were added before are skipped.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
   // This node begins to write about `bytes` of the model; 0 says that it has finished.

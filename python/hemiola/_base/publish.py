@@ -16,6 +16,7 @@ from .._core import Error
 from .optional import import_optional
 
 _DELIVERY_WAIT_S = 1200  # then the upload goes on alone, before the program counts as hung
+_CLOCK_TICK_S = 0.01  # the times of files come from a coarse clock
 _DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
 STAGING_PREFIX = ".incomplete-"
 _LOCK = "lock"
@@ -82,6 +83,24 @@ def follow(path: str | os.PathLike, wait: bool = True) -> None:
     writes the files again if this machine is lost first.
     """
     _ask_agent(b"follow", path, wait)
+
+
+def follow_changes(since: float) -> None:
+    """Follows the files in a copy of the launcher's folder that were written after that time.
+
+    Nobody would look for them there. Those that are still open, such as logs, are left out.
+    """
+    copy = os.environ.get("HEMIOLA_FOLDER_COPY")
+    if not copy:
+        return
+    are_open = set(map(os.path.realpath, glob.glob("/proc/self/fd/*")))
+    for folder, folders, names in os.walk(copy):
+        folders[:] = [name for name in folders if not name.startswith(".")
+                      and name != "__pycache__" and (folder, name) != (copy, "runs")]
+        for path in (os.path.join(folder, name) for name in names if not name.startswith(".")):
+            with contextlib.suppress(FileNotFoundError):
+                if path not in are_open and os.lstat(path).st_ctime > since - _CLOCK_TICK_S:
+                    follow(path)
 
 
 def withdraw(path: str | os.PathLike) -> None:

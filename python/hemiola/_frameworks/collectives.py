@@ -72,7 +72,7 @@ class Collectives:
                 action()
 
         if needs_model or not self.run.averages:
-            self.run.once(run_as_writer)
+            self.run._once(run_as_writer)
         else:
             self._once_without_averaging(run_as_writer)
         self._set_writer(has_run)
@@ -96,7 +96,7 @@ class Collectives:
         with self.local():
             return action()
 
-    def from_leader(self, compute: Callable[[], T]) -> T:
+    def from_writer(self, compute: Callable[[], T]) -> T:
         if self.is_local:
             return compute()
         while True:

@@ -11,6 +11,8 @@ import os
 import re
 import signal
 import sys
+import time
+import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsFloat, TypeVar
@@ -20,7 +22,7 @@ import numpy as np
 from .._base.arrays import whole_number
 from .._base.errors import is_disk_full
 from .._base.events import EventCallback
-from .._base.publish import deliver, save_model_file
+from .._base.publish import deliver, follow_changes, save_model_file
 from .._core import Error
 from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, state as _state
@@ -358,8 +360,17 @@ class Run:
     def once(self, function: Callable[[], object]) -> None:
         """The writer calls `function` while the others wait. If its node fails, another does.
 
-        If it fails on a full disk, it is called again for up to cluster.patience_s.
+        If it fails on a full disk, it is called again for up to cluster.patience_s. What it
+        writes into a copy of the folder that the launcher shares is sent to the launcher.
         """
+        def call_and_deliver() -> None:
+            began = time.time()
+            function()
+            follow_changes(began)
+        self._once(call_and_deliver)
+
+    def _once(self, function: Callable[[], object]) -> None:
+        """For callers that deliver their own files."""
         def call_and_flush() -> str:
             try:
                 function()
@@ -407,7 +418,7 @@ class Run:
         elif path is None:
             raise Error("save() needs a path, because this run has no tables")
         else:
-            self.once(lambda: save_model_file(path, self._model_file))
+            self._once(lambda: save_model_file(path, self._model_file))
         self._engine.flush_events()
 
     def _seed_of_draw(self) -> int | None:
@@ -472,8 +483,7 @@ class Run:
     def plot(self, /, **metrics: SupportsFloat) -> None:
         """Adds points to the learning curves in the run's report, for example after every step.
 
-        Unlike log(), it changes neither the history nor the result. Only the values of the leader
-        and of the writer count.
+        Unlike log(), it changes neither the history nor the result. Only the writer's values count.
         """
         self._report("plot", metrics)
 
@@ -481,12 +491,12 @@ class Run:
         """Also sends the values of log() and plot() to "wandb", "mlflow" or "tensorboard".
 
         All workers call this after their declarations and before the loop. The job has one run
-        there, whichever node leads and through resumes. `options` are the arguments of
+        there, whichever node writes and through resumes. `options` are the arguments of
         wandb.init(), mlflow.start_run() or PyTorch's SummaryWriter().
         """
         new = Tracker(tracker, options)
         # PyTorch's once() would advance the random state, and so change the training.
-        new.start(lambda function: Run.once(self, function), self.sum)
+        new.start(lambda function: Run._once(self, function), self.sum)
         self._trackers.append(new)
 
     def _report(self, method: str, metrics: Mapping[str, SupportsFloat]) -> None:
@@ -509,7 +519,14 @@ class Run:
 
     @property
     def is_leader(self) -> bool:
-        """Whether this worker's node is the leader now. If it fails, another takes over."""
+        """Whether this worker's node is the leader now. For output and files, ask is_writer."""
+        if self._is_leader and not self.is_writer:
+            warnings.warn("this node leads, but files, plots and trackers belong to the node on "
+                          "the launcher's machine; guard them with run.is_writer", stacklevel=2)
+        return self._is_leader
+
+    @property
+    def _is_leader(self) -> bool:
         return self._engine.call("is_leader") if self._engine.is_open else self._was_leader
 
     @property

@@ -1,6 +1,6 @@
-"""Keeps a job in one run of W&B, MLflow or TensorBoard, whichever node leads.
+"""Keeps a job in one run of W&B, MLflow or TensorBoard, whichever node writes.
 
-The first leader starts the run, and sends its id to all nodes in a sum before the loop, so that the
+The first writer starts the run, and sends its id to all nodes in a sum before the loop, so that the
 id is in every snapshot. Another process continues that run when it first has something to write.
 TensorBoard's id is a folder, whose files it shows as one run.
 """
@@ -88,7 +88,7 @@ _TRACKERS = {"wandb": ("wandb", _open_wandb), "mlflow": ("mlflow", _open_mlflow)
 
 
 class Tracker:
-    """The job's run in a tracker, for Run.track(). A node that never leads never opens it."""
+    """The job's run in a tracker, for Run.track(). A node that never writes never opens it."""
 
     def __init__(self, name: str, options: dict[str, Any]) -> None:
         if name not in _TRACKERS:
@@ -101,7 +101,7 @@ class Tracker:
 
     def start(self, once: Callable[[Callable[[], object]], None],
               sum_over_workers: Callable[[list[int]], list[float]]) -> None:
-        """A collective operation. It is repeated if the leader fails before it has sent the id."""
+        """A collective operation. It is repeated if the writer fails before it has sent the id."""
         while not self._id:
             once(self._opened)
             own = self._run.id.encode() if self._run else b""

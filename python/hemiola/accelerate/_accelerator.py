@@ -62,7 +62,7 @@ class Accelerator(SingleWriter):
             "sync_with_dataloader=False": (not self.gradient_state.sync_with_dataloader,
                                            "a step cannot span two epochs; remove it"),
             "save_on_each_node": (self.project_configuration.save_on_each_node,
-                                  "only the leader writes; remove it")})
+                                  "only one node writes; remove it")})
         if self.device.type != "cpu":  # Accelerate would take the first one in every process
             self.state.device = accelerate.PartialState().device = hemiola_torch.device()
         self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
@@ -141,11 +141,19 @@ class Accelerator(SingleWriter):
     def log(self, values: dict[str, Any], *arguments: Any, **options: Any) -> None:
         """Logs as usual. The numbers also become curves in the run's report."""
         for name, value in values.items():
-            is_last_loss = (self._last_loss is not None and isinstance(value, float)
-                            and self._has_missed_batches and value == self._last_loss.mean().item())
-            if re.fullmatch(r"(train\w*[/_])?loss", name) and not is_last_loss:
+            if not (self._has_missed_batches and re.fullmatch(r"(train\w*[/_])?loss", name)):
+                continue
+            if not (self._last_loss is not None and isinstance(value, float)
+                    and value == self._last_loss.mean().item()):
                 self._warn_of_own_sum(f"the logged {name}")
         super().log(values, *arguments, **options)
+
+    def print(self, *arguments: Any, **options: Any) -> None:
+        is_between_passes = self._training and not self._training.iterations
+        if is_between_passes and any(isinstance(text, str) and "loss" in text.lower()
+                                     for text in arguments):
+            self._warn_of_own_sum("a training loss that the script adds up")
+        super().print(*arguments, **options)
 
     def _warn_of_own_sum(self, what: str) -> None:
         if self._has_missed_batches and not self._knows_of_step_loss:
@@ -171,7 +179,7 @@ class Accelerator(SingleWriter):
             self._warn_of_own_sum("gather() in a training iteration")
             return tensor
 
-        def from_leader(own: torch.Tensor) -> torch.Tensor:
+        def from_writer(own: torch.Tensor) -> torch.Tensor:
             with suppress(NotShareable):
                 while True:
                     held = {0: own} if training.main_process.is_writer() else {}
@@ -179,7 +187,7 @@ class Accelerator(SingleWriter):
                         return received[0].to(own.device)
             return own
 
-        return recursively_apply(from_leader, tensor)
+        return recursively_apply(from_writer, tensor)
 
     def reduce(self, *arguments: Any, **options: Any) -> Any:
         return self.gather(super().reduce(*arguments, **options))

@@ -64,7 +64,7 @@ class SingleWriter(accelerate.Accelerator):
 
     def get_tracker(self, name: str, unwrap: bool = False) -> Any:
         if self._trackers.start and not self._training:
-            raise Error("the trackers start only when the leader is known; call get_tracker() "
+            raise Error("the trackers start only when the writer is known; call get_tracker() "
                         "after accelerator.epochs()")
         return super().get_tracker(name, unwrap)
 

@@ -29,7 +29,7 @@ class Trackers:
                 self.early_logs.pop(0)()
             return open_runs()
 
-        self._runs = collectives.from_leader(begin_runs)
+        self._runs = collectives.from_writer(begin_runs)
 
     def take_over(self) -> None:
         self._start_once(None)

@@ -79,13 +79,13 @@ def _with_any_version(trainer: pl.Trainer, folder: str) -> str:
 
 
 def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
-    """After join(), makes all nodes use the leader's folders and runs, and only one write."""
+    """After join(), makes all nodes use the writer's folders and runs, and only one write."""
     # Each process has chosen its own folder version_N at its start.
     loggers = [logger for logger in trainer.loggers if isinstance(logger, tuple(_VERSION_FIELDS))]
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
     own_folders = [_absolute(str(saver.dirpath)) for saver in savers]
     allowed = [(folder, _with_any_version(trainer, folder)) for folder in own_folders]
-    versions, folders = collectives.from_leader(lambda: (
+    versions, folders = collectives.from_writer(lambda: (
         save_each(loggers, _version_of),
         save_each(savers, lambda saver: _portable(str(saver.dirpath)))))
     for logger, version in pair_with_saved(loggers, versions):

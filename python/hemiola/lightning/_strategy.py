@@ -215,7 +215,7 @@ class Strategy(SingleDeviceStrategy):
             self._before_first_step.enter_context(self._loop.undoing_changes())
             self._before_first_step.enter_context(self._collectives.local())
         for callback in trainer.callbacks:
-            if isinstance(callback, ProgressBar) and not self.run.is_leader:
+            if isinstance(callback, ProgressBar) and not self.run._is_leader:
                 callback.disable()
                 self.run._engine.call("show_progress_bar", True)  # should it become the leader
 

@@ -108,7 +108,7 @@ class Run(_run.Run, abc.ABC):
         if self._has_tables or path is None:
             super().save()
         if path is not None:
-            self.once(lambda: save_model_file(path, self._model_file))
+            self._once(lambda: save_model_file(path, self._model_file))
             self._engine.flush_events()
 
     def _epochs(self, count: int | None) -> Generator[int, None, None]:
@@ -120,9 +120,9 @@ class Run(_run.Run, abc.ABC):
         blocks = super().blocks(count, size, shuffle=shuffle, evaluates=evaluates, data=data)
         return self._random_state.seed_iterations(blocks, lambda block: block.start)
 
-    def once(self, function: Callable[[], object]) -> None:
-        """As hemiola.Run.once(). Afterwards all nodes have the same random state again."""
-        super().once(function)
+    def _once(self, function: Callable[[], object]) -> None:
+        """Afterwards all nodes have the same random state again."""
+        super()._once(function)
         self._random_state.advance()
 
     @property

@@ -1,7 +1,7 @@
 """Shares the batches of an evaluation among the nodes, after averaging the models if needed.
 
 Every node runs Trainer's loop on all outputs, so compute_metrics sees what it would in one process.
-If the batches cannot be shared, the leader evaluates alone and sends only the metrics.
+If the batches cannot be shared, the writer evaluates alone and sends only the metrics.
 """
 
 from contextlib import suppress
@@ -27,7 +27,7 @@ class SharedEvaluation:
         # Every node computes the metrics that a subclass adds, and machines may round differently.
         def loop(*arguments: Any, **options: Any) -> EvalLoopOutput:
             output = subclass_loop(self, *arguments, **options)
-            return output._replace(metrics=self._collectives.from_leader(lambda: output.metrics))
+            return output._replace(metrics=self._collectives.from_writer(lambda: output.metrics))
 
         with patch_attributes(self, evaluation_loop=loop):
             return super().evaluate(*arguments, **options)
@@ -55,7 +55,7 @@ class SharedEvaluation:
                 results = map_batches(self._collectives, dataloader, lambda inputs, _: capture(
                     partial(self._predict_batch, prediction_loss_only, ignore_keys, inputs)))
         if results is None:
-            (metrics, examples), terms = self._collectives.from_leader(
+            (metrics, examples), terms = self._collectives.from_writer(
                 partial(capture, lambda: loop()[-2:]))
             self._subclass_metrics.add(terms)
             return EvalLoopOutput(None, None, metrics, examples)

@@ -86,8 +86,8 @@ class SingleWriter:
             result = (collectives.on_every_node(call, needs_model=event != "on_log")
                       if event in _WRITING_EVENTS else call())
             if event == "on_train_begin":
-                self._tracker_runs = {}  # if the leader fails now, the next one starts new runs
-                self._tracker_runs = collectives.from_leader(self._keep_tracker_runs)
+                self._tracker_runs = {}  # if the writer fails now, the next one starts new runs
+                self._tracker_runs = collectives.from_writer(self._keep_tracker_runs)
             return result
 
         self.callback_handler.call_event = dispatch
@@ -139,7 +139,7 @@ class SingleWriter:
         if best_step := self.state.best_global_step:
             best = os.path.join(output_dir, f"{PREFIX_CHECKPOINT_DIR}-{best_step}")
             if (best_step == self.state.global_step
-                    or self._collectives.from_leader(lambda: os.path.isdir(best))):
+                    or self._collectives.from_writer(lambda: os.path.isdir(best))):
                 self.state.best_model_checkpoint = best
 
         def write() -> None:
@@ -162,7 +162,8 @@ class SingleWriter:
 
     def _weights(self) -> dict[str, Any]:
         """The tensors of the model that training changes."""
-        return self.run._stepper._state._model_tensors()
+        state = self.run._stepper._state  # also those that will be unfrozen later
+        return state.parameters.trainable | state.buffers.by_name()
 
     def _confine_best_checkpoint(self, saved: dict[str, Any]) -> None:
         """Trainer loads the model in the folder that these saved fields of its state name."""
@@ -181,7 +182,7 @@ class SingleWriter:
         best = self.state.best_model_checkpoint
 
         def remove() -> None:
-            if not os.path.isdir(best):  # an earlier leader may have written it on its own machine
+            if not os.path.isdir(best):  # an earlier writer may have written it on its own machine
                 return
             for checkpoint in sort_checkpoints(self.args.output_dir):
                 if Path(checkpoint).resolve() != Path(best).resolve():

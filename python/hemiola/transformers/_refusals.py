@@ -23,7 +23,7 @@ def check_arguments(args: transformers.TrainingArguments) -> None:
                                  "all nodes; set per_device_train_batch_size"),
         "ignore_data_skip": (args.ignore_data_skip, "skipping data takes no time; remove it"),
         "push_to_hub": (args.push_to_hub, "every node would push; upload output_dir afterwards"),
-        "save_on_each_node": (args.save_on_each_node, "only the leader writes; use an output_dir "
+        "save_on_each_node": (args.save_on_each_node, "only one node writes; use an output_dir "
                               "that all nodes share"),
         "enable_jit_checkpoint": (args.enable_jit_checkpoint, "Hemiola handles SIGTERM itself; "
                                   "remove it"),

@@ -10,6 +10,8 @@
 
 namespace hemiola {
 
+inline constexpr char kLogsFolder[] = ".hemiola-logs";  // --out may be a folder of the user's
+
 // Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device,
 // through which a write could affect files elsewhere. Only the subfolder for checkpoints may be a
 // link. job.toml, record.json and report.html are checked only when they are written.
