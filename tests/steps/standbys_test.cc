@@ -132,6 +132,29 @@ TEST(Standbys, A_hopeless_link_is_refused_without_a_pause_and_a_good_one_is_told
   });
 }
 
+TEST(Standbys, A_newcomer_does_not_wait_for_many_long_steps) {
+  UnequalFleet::run({.machines = {kNear, kNewNear}, .micro_batch_seconds = 1},
+                    [](UnequalFleet& fleet) {
+                      fleet.add(1);
+                      fleet.measure(0, 4);
+                      EXPECT_TRUE(fleet.takes_part(1));
+                    });
+}
+
+// A step of the first machine alone is so long that the slow link gets a trial.
+TEST(Standbys, A_slow_link_is_judged_after_the_machines_that_come_with_it) {
+  for (const bool has_company : {false, true}) {
+    const FleetJob job{.machines = {kNear, kNewHome, kNewNear, kNewNear},
+                       .micro_batch_seconds = 0.12};
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      for (size_t machine = 1; machine < (has_company ? 4 : 2); ++machine) fleet.add(machine);
+      fleet.settle();
+      EXPECT_EQ(fleet.generation(), has_company ? 2u : 3u);
+      EXPECT_FALSE(fleet.takes_part(1));
+    });
+  }
+}
+
 TEST(Standbys, A_link_that_is_too_slow_for_plain_sums_may_carry_compressed_ones) {
   const FleetMachine slow{.up = 4 * kMegabit, .down = 4 * kMegabit, .comes_later = true};
   for (const bool compresses : {false, true}) {

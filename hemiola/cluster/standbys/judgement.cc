@@ -303,8 +303,15 @@ class Judge {
                   [&](const Set& set) { return model(set); });
   }
 
+  // Whether the link of `m` would be hopeless if the `invited` were as fast as the members. It is
+  // then judged after them, because its trial would also hold up theirs.
+  bool is_outrun(size_t m, const Set& invited) const {
+    return link_time(with(invited, m), m).total() * nodes_in(invited) >=
+           fleet_.step * nodes_in(present_);
+  }
+
   void judge_standbys(bool may_try) {
-    Set standbys;
+    Set standbys, invited = present_;
     for (size_t m = present_.size(); m < fleet_.machines.size(); ++m) standbys.push_back(m);
     std::ranges::stable_sort(standbys, std::greater(), [&](size_t m) {
       return machine(m).link ? machine(m).link->bytes_per_second : INFINITY;
@@ -322,6 +329,8 @@ class Judge {
         const double step = std::max(model(after_admitting(m)), standby.step_with);
         const bool may_help =
             standby.step_with > 0 ? step * kClearGain < fleet_.step : step < median(fleet_.steps);
+        if (may_help && invited != present_ && is_outrun(m, invited)) continue;
+        if (may_help) invited = with(invited, m);
         verdicts_[m] = {may_help ? Outcome::takes_part : Outcome::waits,
                         may_help ? Cause::none : cause_of(m, present_), Override::none, step,
                         median(fleet_.steps)};

@@ -11,6 +11,15 @@ constexpr size_t kKeptSamples = 15;
 // A step is overdue after this time, if it has also taken twice as long as usual.
 constexpr double kShortestOverdueSeconds = 10;
 
+// Whether it has lasted for several seconds because of its work, and not because of a hiccup.
+bool is_long(const Pace& sample) {
+  constexpr double kLongSeconds = 5, kShareOfWork = 2.0 / 3;
+  double work = 0;
+  for (const NodeSpeed& node : sample.nodes)
+    work = std::max(work, node.micro_batches * node.micro_batch_seconds);
+  return work >= std::max(kLongSeconds, kShareOfWork * sample.seconds);
+}
+
 }  // namespace
 
 void PaceMeter::on_step(const StepSample& step, Instant now) {
@@ -63,7 +72,7 @@ std::vector<double> PaceMeter::samples() const {
     seconds.push_back(sample.seconds);
     steps += sample.steps;
   }
-  return steps >= 3 ? seconds : std::vector<double>();
+  return steps >= 3 || std::ranges::any_of(samples_, is_long) ? seconds : std::vector<double>();
 }
 
 const Pace* PaceMeter::usual() const {

@@ -25,7 +25,8 @@ class PaceMeter {
   void on_step(const StepSample& step, Instant now);
   void on_pause(Instant now) { latest_at_ = now; }
 
-  // The seconds of a step in the latest samples. Empty until they cover three steps.
+  // The seconds of a step in the latest samples. Empty until they cover three steps, or one
+  // that is too long to keep newcomers waiting for two more.
   std::vector<double> samples() const;
   // The current or the previous step if it is overdue, or else the fastest of the last three
   // samples, because an evaluation or a hiccup only ever makes one slower.
