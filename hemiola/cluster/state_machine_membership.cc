@@ -65,7 +65,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   if (!replaces_leader && !connections_.is_connected(leader())) return;
   if (!status_.loading().empty()) return;  // the leader logs which nodes are still loading
   const Duration waited = now - joining_.waiting_since;
-  if (waited < joining_.logged_wait + options_.log_wait) return;
+  if (waited < joining_.logged_wait + std::max(joining_.logged_wait, options_.log_wait)) return;
   joining_.logged_wait = waited;
   if (replaces_leader) {
     return out.log(Level::warning, fmt::format("waiting {} for the other nodes or the membership "

@@ -1,6 +1,8 @@
 #include "hemiola/runtime/node/watched_cluster.h"
 
+#include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <utility>
 
 #include "hemiola/control/this_process.h"
@@ -22,27 +24,42 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
   if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
     update_busy_allowance();
-    // A replacement would start as slowly as this process has, and get the state at 1 Gbit/s.
-    const double transfer = static_cast<double>(state_values * sizeof(float)) / 125e6;
-    set_replacement_time(std::max(kShortestReplacementTime, seconds(process_age() + transfer)));
+    start_seconds_ = process_age();
+    update_replacement_time();
   }
   if (const uint64_t bytes = position_bytes_in(event); bytes > largest_position_) {
     largest_position_ = bytes;
     update_busy_allowance();
   }
-  if (!members_) note_members(event);
+  if (const auto* changed = std::get_if<MembershipChanged>(std::get_if<Notice>(&event)))
+    note_members(changed->membership.members);
   const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
   ClusterStateMachine::on(event, now, out);
   if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});
   if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
 }
 
-void WatchedCluster::note_members(const Event& event) {
-  const auto* changed = std::get_if<MembershipChanged>(std::get_if<Notice>(&event));
-  if (!changed) return;
+void WatchedCluster::note_members(const std::vector<Member>& members) {
+  std::map<uint64_t, uint32_t> nodes_by_machine;
+  for (const Member& member : members) ++nodes_by_machine[member.domain.machine];
+  const bool can_lose_any = std::ranges::all_of(nodes_by_machine, [&](const auto& machine) {
+    return members.size() - machine.second >= min_nodes_;
+  });
+  share_of_machine_ = can_lose_any ? 1.0 / static_cast<double>(nodes_by_machine.size()) : 1;
+  update_replacement_time();
   const std::lock_guard lock(members_mutex_);
-  members_ = changed->membership.members;
+  if (!members_) members_ = members;
   members_changed_.notify_all();
+}
+
+// A replacement would start as slowly as this process has, and get the state at 1 Gbit/s. In exact
+// steps all machines wait for a silent one, but would go on while its replacement starts.
+void WatchedCluster::update_replacement_time() {
+  if (start_seconds_ == 0) return;  // it is not prepared yet
+  const double transfer = static_cast<double>(state_values * sizeof(float)) / 125e6;
+  const double share = sync_method.has_exact_steps ? share_of_machine_ : 1;
+  set_replacement_time(
+      std::max(kShortestReplacementTime, seconds(share * start_seconds_ + transfer)));
 }
 
 std::vector<Member> WatchedCluster::wait_for_members(const std::stop_token& stop, Duration limit) {

@@ -24,6 +24,7 @@ class WatchedCluster final : public ClusterStateMachine {
                  const record::NodeRecorder& recorder)
       : ClusterStateMachine(options),
         heartbeat_(options.heartbeat),
+        min_nodes_(std::max(options.min_nodes, 1u)),
         events_(events),
         recorder_(recorder) {}
 
@@ -49,13 +50,17 @@ class WatchedCluster final : public ClusterStateMachine {
   void report_standby(const std::string& reason) override { on_standby(reason); }
   void report_stall(const std::string& line, Outbox& out) override;
   void abandon_program(const JobOver& over) override;
-  void note_members(const Event& event);
+  void note_members(const std::vector<Member>& members);
+  void update_replacement_time();
   void update_busy_allowance();
   void sample_waits(Instant now);
 
   const Duration heartbeat_;
+  const uint32_t min_nodes_;
   EventStream& events_;
   const record::NodeRecorder& recorder_;
+  double start_seconds_ = 0;
+  double share_of_machine_ = 1;  // of the job that stops if a machine is removed
   // In bytes. Each 8 MiB allow one more second of silence.
   uint64_t largest_position_ = 0;
   Instant last_sample_;
