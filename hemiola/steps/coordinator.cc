@@ -151,7 +151,7 @@ void Coordinator::resume_planning(Outbox& out) {
 
 void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out) {
   require_well_formed(planner_.has_value());
-  begun.wants_pause = begun.wants_pause || cluster_.is_stopping();
+  begun.wants_pause = begun.wants_pause || cluster_.wants_pause();
   if (sample_.work.kind != StepWork::Kind::local) {  // the warm start is over, if there was one
     sample_ = {options_.local_work, std::vector<NodeSpeed>(nodes_)};
     steps_ended_ = 0;
@@ -279,7 +279,7 @@ void Coordinator::advance(Instant now, Outbox& out) {
 StepOutcome Coordinator::outcome_of_reports() const {
   StepOutcome outcome{.micro_batches = static_cast<uint32_t>(reports_.size()),
                       .largest = std::vector<Exponent>(options_.tensors.size(), kUnused),
-                      .pause = meeting_.anyone_wants_pause() || cluster_.is_stopping()};
+                      .pause = meeting_.anyone_wants_pause() || cluster_.wants_pause()};
   StepTotals& totals = outcome.totals;
   for (const auto& [index, report] : reports_) {
     totals.examples += report.examples;

@@ -27,7 +27,8 @@ namespace hemiola::steps {
 
 // Callbacks into this node's cluster state machine.
 struct ClusterLink {
-  std::function<bool()> is_stopping = [] { return false; };
+  // For a stop or an admission. A program could say so only at the start of the next step.
+  std::function<bool()> wants_pause = [] { return false; };
   // Nodes that ask to leave must wait while new nodes lack the model, because a leaving node might
   // be the last one that has it.
   std::function<void(bool)> defer_departures = [](bool) {};

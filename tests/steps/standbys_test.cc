@@ -136,8 +136,24 @@ TEST(Standbys, A_newcomer_does_not_wait_for_many_long_steps) {
   UnequalFleet::run({.machines = {kNear, kNewNear}, .micro_batch_seconds = 1},
                     [](UnequalFleet& fleet) {
                       fleet.add(1);
-                      fleet.measure(0, 4);
+                      fleet.measure(0, 3);
                       EXPECT_TRUE(fleet.takes_part(1));
+                      fleet.measure(0, 3);
+                      EXPECT_EQ(fleet.verdicts.size(), 1u);
+                    });
+}
+
+TEST(Standbys, With_long_steps_a_replacement_is_tried_against_a_predicted_step) {
+  UnequalFleet::run({.machines = {kNear, kNear, kNear, kNewNear}, .micro_batch_seconds = 2},
+                    [](UnequalFleet& fleet) {
+                      const double step = fleet.measure(0, 4);
+                      fleet.lose(2);
+                      fleet.add(3);
+                      fleet.measure(0, 3);
+                      EXPECT_TRUE(fleet.takes_part(3));
+                      fleet.settle();
+                      ASSERT_EQ(fleet.verdicts.size(), 1u);
+                      EXPECT_NEAR(fleet.verdicts[0].step_without, 1.4 * step, 0.2 * step);
                     });
 }
 

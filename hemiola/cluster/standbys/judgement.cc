@@ -208,7 +208,10 @@ class Judge {
   // Machines that have come together are judged together, once the useless ones have gone.
   void judge_trial() {
     const double before = machine(present_.back()).step_without;
-    if (fleet_.is_overdue ? fleet_.step < 2 * before : fleet_.steps.size() < kFewestSamples) return;
+    // A hiccup only makes a step slower, and other newcomers are waiting for this trial to end.
+    const bool has_gained = fleet_.has_long_steps && median(fleet_.steps) * kClearGain < before;
+    const size_t fewest = has_gained ? 1 : kFewestSamples;
+    if (fleet_.is_overdue ? fleet_.step < 2 * before : fleet_.steps.size() < fewest) return;
     const auto is_on_trial = [&](size_t m) { return machine(m).role == Role::on_trial; };
     if (fleet_.is_overdue) {
       for (const size_t m : present_) {
@@ -322,7 +325,7 @@ class Judge {
       if (standby.override != Override::none || nodes < fleet_.min_nodes) {
         nodes += standby.nodes;
         verdicts_[m] = {.outcome = Outcome::takes_part, .override = override_of(m)};
-      } else if (may_try && !standby.link) {
+      } else if (!standby.link && (may_try || present_.size() == 1)) {
         verdicts_[m] = {Outcome::needs_link};
       } else if (may_try) {
         // One that has been tried returns only if the job has become slower than it was with it.

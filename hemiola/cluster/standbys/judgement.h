@@ -50,6 +50,7 @@ struct Fleet {
   // What all of the latest steps have taken at least. That may be a step which has not ended.
   double step = 0;
   bool is_overdue = false;
+  bool has_long_steps = false;  // so that one of them is enough to go by
 };
 
 struct Verdict {

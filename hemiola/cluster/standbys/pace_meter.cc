@@ -52,9 +52,32 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
     node.update_seconds /= open_steps_;
     node.micro_batches /= open_steps_;
   }
+  if (std::exchange(is_predicted_, false)) samples_.clear();
   samples_.push_back(std::exchange(open_, {}));
   open_steps_ = 0;
   if (samples_.size() > kKeptSamples) samples_.pop_front();
+}
+
+// The survivors compute the others' micro-batches, and all else takes as long as before.
+PaceMeter PaceMeter::for_survivors(const std::vector<size_t>& ranks) const {
+  if (!has_long_steps() || usual()->work.kind != StepWork::Kind::exact) return {};
+  const auto speed_of = [](const std::vector<NodeSpeed>& nodes) {
+    double speed = 0;
+    for (const NodeSpeed& node : nodes)
+      speed += node.micro_batch_seconds > 0 ? 1 / node.micro_batch_seconds : 0;
+    return speed;
+  };
+  Pace pace = *usual();
+  pace.nodes.clear();
+  for (const size_t rank : ranks) pace.nodes.push_back(usual()->nodes.at(rank));
+  const double before = speed_of(usual()->nodes), after = speed_of(pace.nodes);
+  if (after == 0) return {};
+  pace.seconds += pace.work.micro_batches * (1 / after - 1 / before);
+  for (NodeSpeed& node : pace.nodes) node.micro_batches *= before / after;
+  PaceMeter meter;
+  meter.samples_ = {pace};
+  meter.is_predicted_ = true;
+  return meter;
 }
 
 double PaceMeter::pause_before(const StepSample& step, Duration whole) {
@@ -72,8 +95,10 @@ std::vector<double> PaceMeter::samples() const {
     seconds.push_back(sample.seconds);
     steps += sample.steps;
   }
-  return steps >= 3 || std::ranges::any_of(samples_, is_long) ? seconds : std::vector<double>();
+  return steps >= 3 || has_long_steps() ? seconds : std::vector<double>();
 }
+
+bool PaceMeter::has_long_steps() const { return std::ranges::any_of(samples_, is_long); }
 
 const Pace* PaceMeter::usual() const {
   const auto latest = samples_.end() - std::min<ptrdiff_t>(std::ssize(samples_), 3);
@@ -108,7 +133,7 @@ std::optional<Pace> PaceMeter::pace(Instant now) const {
 bool PaceMeter::is_early_in_step(Duration tolerance, Instant now) const {
   const double step = samples_.empty() ? 0 : samples_.back().seconds;
   if (latest_ && latest_->work.kind == StepWork::Kind::pass) return true;  // it has no all-reduce
-  return now - last_step_ended_ <= std::max(tolerance, seconds(step / 4));
+  return now - last_step_ended_ <= std::max(tolerance, seconds(step / (has_long_steps() ? 2 : 4)));
 }
 
 }  // namespace hemiola::standbys

@@ -25,9 +25,14 @@ class PaceMeter {
   void on_step(const StepSample& step, Instant now);
   void on_pause(Instant now) { latest_at_ = now; }
 
+  // A meter for the membership that has only these ranks of the present one. If steps are long, it
+  // begins with a predicted sample, so that a replacement need not wait for a measured one.
+  PaceMeter for_survivors(const std::vector<size_t>& ranks) const;
+
   // The seconds of a step in the latest samples. Empty until they cover three steps, or one
   // that is too long to keep newcomers waiting for two more.
   std::vector<double> samples() const;
+  bool has_long_steps() const;
   // The current or the previous step if it is overdue, or else the fastest of the last three
   // samples, because an evaluation or a hiccup only ever makes one slower.
   std::optional<Pace> pace(Instant now) const;
@@ -42,6 +47,7 @@ class PaceMeter {
   double overdue_step(Instant now) const;
 
   std::deque<Pace> samples_;
+  bool is_predicted_ = false;  // the only sample is
   std::optional<StepSample> latest_;
   Instant latest_at_;  // or the latest pause
   // The sample in progress, as sums. It has not begun while the steps are warming up.

@@ -48,6 +48,21 @@ void forget_measurements(Machine& machine) {
 
 }  // namespace
 
+void Standbys::restart_meter() {
+  std::vector<uint64_t> instances;
+  std::vector<size_t> earlier_ranks;
+  for (const Member& member : membership_.members) {
+    instances.push_back(member.instance);
+    const auto earlier = std::ranges::find(instances_, member.instance);
+    if (earlier != instances_.end())
+      earlier_ranks.push_back(static_cast<size_t>(earlier - instances_.begin()));
+  }
+  const bool has_shrunk =
+      earlier_ranks.size() == instances.size() && instances.size() < instances_.size();
+  meter_ = has_shrunk ? meter_.for_survivors(earlier_ranks) : PaceMeter();
+  instances_ = std::move(instances);
+}
+
 void Standbys::on_membership_changed(Instant now) {
   std::vector<MachineId> present;
   for (const Member& member : membership_.members) {
@@ -55,7 +70,8 @@ void Standbys::on_membership_changed(Instant now) {
       present.push_back(member.domain.machine);
   }
   const std::vector<MachineId> earlier = std::exchange(present_, present);
-  double before = median(std::exchange(meter_, {}).samples());
+  double before = median(meter_.samples());
+  restart_meter();
   probe_.reset();
   if (present == earlier) return;
 
@@ -243,7 +259,8 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
   Fleet fleet{.min_nodes = std::max({options_.min_nodes, nodes_for_tables, 1u}),
               .reason_for_min_nodes =
                   nodes_for_tables > options_.min_nodes ? Override::memory : Override::min_nodes,
-              .steps = meter_.samples()};
+              .steps = meter_.samples(),
+              .has_long_steps = meter_.has_long_steps()};
   const std::optional<Pace> pace = meter_.pace(now);
   if (pace) {
     take_measurements(*pace, now);
@@ -266,7 +283,8 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
     return v.outcome == Outcome::needs_link || v.outcome == Outcome::needs_link_to_second;
   });
   if (lacking != verdicts.end() && !probe_ &&
-      (fleet.is_overdue || meter_.is_early_in_step(options_.heartbeat, now))) {
+      (fleet.is_overdue || present_.size() == 1 ||
+       meter_.is_early_in_step(options_.heartbeat, now))) {
     begin_probe(ids, static_cast<size_t>(lacking - verdicts.begin()),
                 lacking->outcome == Outcome::needs_link_to_second, now, out);
   }

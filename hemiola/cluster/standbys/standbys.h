@@ -81,6 +81,7 @@ class Standbys {
     Instant since;
   };
 
+  void restart_meter();
   // The machines that are there, in the order of Fleet::machines.
   std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
                                      const std::set<NodeId>& leaving);
@@ -97,7 +98,8 @@ class Standbys {
   const ClusterOptions& options_;
   const Membership& membership_;
   std::map<MachineId, Record> records_;
-  std::vector<MachineId> present_;  // in order of seniority
+  std::vector<MachineId> present_;   // in order of seniority
+  std::vector<uint64_t> instances_;  // of the nodes that `meter_` measures, by rank
   PaceMeter meter_;
   double steps_ = 0;  // under all memberships
   StepWork::Kind kind_{};

@@ -309,7 +309,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   }
   cluster.defer_departures(false);
   state_->renew(core, membership, storage,
-                {[&cluster] { return cluster.is_shutting_down(); },
+                {[&cluster] { return cluster.wants_pause().load(); },
                  [&cluster](bool defers) { cluster.defer_departures(defers); },
                  [&cluster](const StepSample& step, Instant now) { cluster.on_step(step, now); }});
   cluster.record_conclusion(state_->concluded());
