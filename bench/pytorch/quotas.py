@@ -17,10 +17,7 @@ CGROUPS = Path("/sys/fs/cgroup")
 
 
 class Quotas:
-    """One control group for each share of a core.
-
-    The first group has a core to itself, and the shares of the others must fit into a second core.
-    """
+    """One control group for each share of a core."""
 
     def __init__(self, shares: Sequence[float]) -> None:
         self._shares = shares
@@ -53,8 +50,15 @@ class Quotas:
                 time.sleep(0.05)
             group.rmdir()
 
+    def enter(self, number: int) -> None:
+        """Puts this process, and those that it will start, under the n-th share."""
+        (self._groups[number] / "cgroup.procs").write_text(str(os.getpid()))
+
     def assign(self, pids: Sequence[int]) -> None:
-        """Gives the n-th process, with all its threads, the n-th share."""
+        """Gives the n-th process, with all its threads, the n-th share.
+
+        The first has a core to itself, and the shares of the others must fit into a second core.
+        """
         for number, (pid, group) in enumerate(zip(pids, self._groups, strict=True)):
             (group / "cgroup.procs").write_text(str(pid))
             for thread in os.listdir(f"/proc/{pid}/task"):

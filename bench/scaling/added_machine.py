@@ -28,7 +28,7 @@ from statistics import median
 from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from compare import ROOT, result
+from compare import result
 from scaling.emulated_sites import SUBNET, Network, Queue, Site
 
 

@@ -48,6 +48,13 @@ class Machine:
         self.shell(f"ip link add own type veth peer name {port} netns {other._holder.pid}\n"
                    f"ip address add {address}/24 dev own; ip link set own up")
         other.shell(f"ip link set {port} up")
+        self._ends_of_link = [(self, "own"), (other, port)]
+
+    def limit(self, megabits):
+        """Shapes its link in both directions."""
+        for machine, device in self._ends_of_link:
+            machine.shell(f"tc qdisc replace dev {device} root tbf rate {megabits}mbit "
+                          "burst 128kb latency 50ms")
 
     def processes(self, name=""):
         """The ids of the processes whose names begin like this."""
