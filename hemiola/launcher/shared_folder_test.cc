@@ -131,12 +131,12 @@ TEST_F(Sharing, A_malicious_launcher_changes_nothing_outside_the_copy) {
   put("precious", "old");
   const auto offer = [&](const Listing::File& file) {
     FolderCopy copy = new_copy();
-    std::error_code exists;  // as an earlier program may have left them
-    std::filesystem::create_symlink(launcher_.path(""), copy.path() + "/folder", exists);
-    std::filesystem::create_symlink(launcher_.path("precious"), copy.path() + "/file", exists);
     const std::string listing = as_text(encode_message(Listing{{file}}));
     copy.on_new_channel({{"true"}, {0, listing.size()}, hash_bytes(listing)}, run_id_);
     copy.on({listing});
+    std::error_code exists;  // those that were there earlier have been set aside
+    std::filesystem::create_symlink(launcher_.path(""), copy.path() + "/folder", exists);
+    std::filesystem::create_symlink(launcher_.path("precious"), copy.path() + "/file", exists);
     copy.on({"new"});
     return copy.path();
   };

@@ -29,10 +29,12 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
     // The oracle would take any error of all nodes for a loss of the model.
     std::set<ErrorCode> errors;
     for (const FaultyJob::Process& process : job.processes()) {
-      if (process.error && process.seen.has_model) errors.insert(*process.error);
+      // A new node may be the one that finds rows missing, before its program has seen the model.
+      if (process.error == ErrorCode::state_lost || (process.error && process.seen.has_model))
+        errors.insert(*process.error);
     }
     if (errors.erase(ErrorCode::state_lost)) errors.erase(ErrorCode::job_failed);
-    EXPECT_TRUE(errors.empty()) << replay_hint;
+    EXPECT_EQ(errors, std::set<ErrorCode>()) << replay_hint;
   }
   std::printf(
       "  %lu jobs finished, %lu stopped, %lu lost rows or never began; %lu kills, %lu joins\n",
