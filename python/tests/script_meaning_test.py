@@ -6,6 +6,7 @@ import pty
 import re
 import subprocess
 import sys
+import termios
 from pathlib import Path
 
 import hemiola
@@ -26,12 +27,12 @@ optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
 dataset = TensorDataset(torch.randn(64, 3), torch.randn(64, 1))
 """
 ACCELERATE = """
-import sys, time, torch, tqdm
+import os, sys, time, torch, tqdm
 from hemiola.accelerate import Accelerator
 accelerator, model = Accelerator(gradient_accumulation_steps=8), torch.nn.Linear(1, 1)
 model, optimizer, loader = accelerator.prepare(model, torch.optim.SGD(model.parameters()),
                                                torch.utils.data.DataLoader(torch.ones(80, 1)))
-bar = tqdm.tqdm(total=10, disable="bar" not in sys.argv)
+bar = tqdm.tqdm(desc=str(os.getpid()), total=10, disable="bar" not in sys.argv)
 for epoch in accelerator.epochs(1):
     total = 0
     for x in loader:
@@ -110,6 +111,7 @@ def test_a_loss_of_only_some_micro_batches_causes_a_warning(habit, warns):
 def test_a_job_shows_one_progress_bar(has_own):
     write_script(ACCELERATE)
     terminal, its_end = pty.openpty()
+    termios.tcsetwinsize(its_end, (24, 80))  # or tqdm shows nothing
     shown = b""
     with subprocess.Popen([*COMMAND, "run", "-n", "2", sys.executable, "train.py",
                            *["bar"] * has_own], stdout=its_end, stderr=its_end) as job:
@@ -118,7 +120,7 @@ def test_a_job_shows_one_progress_bar(has_own):
             while part := os.read(terminal, 65536):
                 shown += part
     assert job.returncode == 0
-    assert shown.count(b"| 10/10") in ((1, 2) if has_own else (0,))  # close() may draw it again
+    assert len(set(re.findall(rb"(\d+): 100%", shown))) == has_own
     assert bool(re.search(rb"\r\[#* *\] step \d+ of 10", shown)) != has_own
 
 
