@@ -18,7 +18,6 @@ The last two need root and iproute2, and `ddp` needs two idle cores. The output 
 bench-results/compression.txt. The exit code is 1 if a figure has missed its budget.
 """
 
-import argparse
 import bz2
 import contextlib
 import ctypes
@@ -33,8 +32,9 @@ import torch
 import transformers
 from jobs import ROOT
 from link import ADDRESSES, NAMESPACES, link
-from nodes import DATA, Node, Nodes, reporting_failure, result_name
+from nodes import Node, Nodes, reporting_failure, result_name
 from report import Report
+from text_cases import parse_arguments
 from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
 from worker import log
 
@@ -184,16 +184,7 @@ def ddp(report: Report, text: Path) -> None:
 
 def main() -> int:
     cases = {"quality": quality, "traffic": traffic, "ddp": ddp}
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("cases", nargs="*", default=list(cases), help="default: all")
-    parser.add_argument("--text", type=Path, default=DATA / "wiki100m/wiki100m.bz2")
-    args = parser.parse_args()
-    if not set(args.cases) <= set(cases):
-        parser.error(f"the cases are {', '.join(cases)}")
-    if not args.text.exists():
-        print(f"Skipped, because there is no {args.text}. Pass English text in bzip2 with --text.")
-        return 0
+    args = parse_arguments(__doc__, cases)
     # Reuse freed memory, as a GPU's allocator does. The page faults of each new gradient would
     # otherwise take a third of the time.
     ctypes.CDLL(None).mallopt(_M_MMAP_MAX, 0)

@@ -24,7 +24,6 @@ It needs root, iproute2, nftables, 12 GB of memory and, except for `solo`, two i
 go to bench-results/hard_run/. The exit code is 1 if the run has failed or missed its budget.
 """
 
-import argparse
 import bz2
 import contextlib
 import functools
@@ -50,9 +49,9 @@ import transformers
 from hard_run_job.task import MICRO_BATCHES, MODEL, PAIRS, TOKENS, VALIDATION_PAIRS
 from hemiola._base.program import PROGRAM
 from jobs import ROOT, Event
-from nodes import DATA
 from quotas import Quotas
 from report import Report
+from text_cases import parse_arguments
 
 sys.path.append(str(ROOT / "python/tests"))
 from network import Machine, Network  # noqa: E402
@@ -301,17 +300,7 @@ def torchrun(report: Report, results: Path, steps: int) -> None:
 
 def main() -> int:
     cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun}
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("cases", nargs="*", default=list(cases), help="default: all")
-    parser.add_argument("--steps", type=int, default=130)
-    parser.add_argument("--text", type=Path, default=DATA / "wiki100m/wiki100m.bz2")
-    args = parser.parse_args()
-    if not set(args.cases) <= set(cases):
-        parser.error(f"the cases are {', '.join(cases)}")
-    if not args.text.exists():
-        print(f"Skipped, because there is no {args.text}. Pass English text in bzip2 with --text.")
-        return 0
+    args = parse_arguments(__doc__, cases, steps=130)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the machines are removed
     results = RESULTS / f"{args.steps}-steps"
     prepare_job(results, args.text, args.steps)

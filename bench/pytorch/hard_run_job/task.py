@@ -30,7 +30,7 @@ class Task:
         transformers.logging.disable_progress_bar()
         self.steps = int(sys.argv[1])
         pairs = torch.load(Path(__file__).with_name("tokens.pt")).long().view(-1, 2, TOKENS)
-        self.validation, self.pairs = pairs[:VALIDATION_PAIRS], pairs[VALIDATION_PAIRS:]
+        self.pairs = pairs[VALIDATION_PAIRS:]
         self.model = transformers.AutoModel.from_pretrained(MODEL, add_pooling_layer=False).train()
         self.optimizer = torch.optim.AdamW(self.model.parameters(), 5e-5, fused=True)
         self.scheduler = transformers.get_linear_schedule_with_warmup(
@@ -58,8 +58,3 @@ class Task:
         self.scheduler.step()
         log("step", number=number, computed=self._computed)
         self._computed = []
-
-    @torch.no_grad()
-    def validation_loss(self) -> float:
-        losses = [self.loss(self.model.eval(), pairs) for pairs in self.validation.split(64)]
-        return torch.stack(losses).mean().item()
