@@ -64,7 +64,7 @@ struct BlockedJob {
 
 // How the state machine looks at the rest of its node. All are called in the event loop.
 struct NodeLink {
-  // The node has joined a running job and has no copy of the model yet.
+  // The node has joined a running job and has no complete copy of its part of the model yet.
   std::function<bool()> lacks_model = [] { return false; };
   // The node is being sent the model, and has nothing that the others lack.
   std::function<bool()> only_receives = [] { return false; };

@@ -40,7 +40,8 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
       "  %lu jobs finished, %lu stopped, %lu lost rows or never began; %lu kills, %lu joins\n",
       tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins);
   if (all_seeds.size() < 100) return;
-  // A second failure often comes before the copies are restored. The next two tests allow no loss.
+  // A second failure often comes before the copies are restored. The next three tests allow no
+  // loss.
   EXPECT_GT(tally.finished, all_seeds.size() / 2);
   EXPECT_GT(tally.kills, all_seeds.size() / 2);
   EXPECT_GT(tally.joins, all_seeds.size() / 4);
@@ -59,8 +60,19 @@ std::string run_to_end(uint64_t seed, const Hardware& hardware, bool verbose) {
   return wrong + (tally.finished == 1 ? "" : " It has not finished.");
 }
 
-// Two machines of two nodes begin, a third joins, and then any of them is lost. A run without the
-// loss shows when the new machine's copies are being filled.
+// Runs the job, and returns a random time at which a new machine's copies were being filled.
+std::optional<Instant> while_copies_are_filled(uint64_t seed, Hardware hardware) {
+  std::optional<Instant> joined, filled;
+  hardware.on_log = [&](Instant now, std::string_view line) {
+    if (!joined && line.find("joined: continuing") != line.npos) joined = now;
+    if (joined && !filled && line.starts_with("the rows are spread")) filled = now;
+  };
+  EXPECT_EQ(run_to_end(seed, hardware, false), "");
+  if (!filled) return std::nullopt;
+  return *joined + seconds(Random(seed).uniform() * (*filled - *joined).seconds());
+}
+
+// Two machines of two nodes begin, a third joins, and then any of them is lost.
 TEST(RowFaults, The_loss_of_a_machine_loses_no_row_even_while_copies_are_being_filled) {
   const Seeds all_seeds = seeds(24, 600);
   for (const uint64_t seed : all_seeds) {
@@ -68,18 +80,25 @@ TEST(RowFaults, The_loss_of_a_machine_loses_no_row_even_while_copies_are_being_f
     Hardware hardware{.machines = {1, 1, 2, 2, 3, 3}, .first_nodes = 4, .has_crashes = false};
     for (const uint32_t node : {4u, 5u})
       hardware.faults.push_back(sim::restart(at(0.05), NodeId{node}));
-    std::optional<Instant> joined, filled;
-    hardware.on_log = [&](Instant now, std::string_view line) {
-      if (!joined && line.find("joined: continuing") != line.npos) joined = now;
-      if (joined && !filled && line.starts_with("the rows are spread")) filled = now;
-    };
-    ASSERT_EQ(run_to_end(seed, hardware, false), "") << replay_hint;
-    ASSERT_TRUE(joined && filled) << replay_hint;
-
-    const Instant loss = *joined + seconds(Random(seed).uniform() * (*filled - *joined).seconds());
+    const auto loss = while_copies_are_filled(seed, hardware);
+    ASSERT_TRUE(loss) << replay_hint;
     const auto first_lost = static_cast<uint32_t>(seed % 3) * 2;
     for (const uint32_t node : {first_lost, first_lost + 1})
-      hardware.faults.push_back(sim::kill(loss, NodeId{node}));
+      hardware.faults.push_back(sim::kill(*loss, NodeId{node}));
+    ASSERT_EQ(run_to_end(seed, hardware, all_seeds.size() == 1), "") << replay_hint;
+  }
+}
+
+// Each of the two has a quorum, and the first to propose wins.
+TEST(RowFaults, A_broken_link_does_not_remove_the_only_holder_in_favour_of_a_new_node) {
+  const Seeds all_seeds = seeds(24, 300);
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    Hardware hardware{.machines = {1, 2, 3, 4, 5, 6}, .first_nodes = 1, .has_crashes = false};
+    hardware.faults = {sim::restart(at(0.05), NodeId{1})};
+    const auto loss = while_copies_are_filled(seed, hardware);
+    ASSERT_TRUE(loss) << replay_hint;
+    hardware.faults.push_back(sim::drop_link(*loss, NodeId{0}, NodeId{1}, seconds(0.1)));
     ASSERT_EQ(run_to_end(seed, hardware, all_seeds.size() == 1), "") << replay_hint;
   }
 }

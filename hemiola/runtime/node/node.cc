@@ -151,7 +151,7 @@ NodeLink Node::link_for_cluster() {
     if (state_ && state_->waits_for_device()) samples[0].state = WorkerSample::State::computing;
     return samples;
   };
-  return {.lacks_model = [this] { return state_->lacks_model(); },
+  return {.lacks_model = [this] { return state_->lacks_model() || state_->lacks_rows(); },
           .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
           .workers = sample_workers,
           .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },

@@ -166,6 +166,10 @@ bool NodeState::awaits_model() const {
   return lacks_model() || (steps_ && steps_->is_receiving_state);
 }
 
+bool NodeState::lacks_rows() const {
+  return steps_ && steps_->rows && !steps_->rows->has_been_filled;
+}
+
 bool NodeState::lacks_model() const {
   return steps_ ? !steps_->has_model : replicas_ && replicas_->lacks_model();
 }
@@ -191,6 +195,7 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
 void NodeState::start_steps(const Resumed* resumed) {
   steps_->has_model = true;
   if (steps_->rows) {
+    steps_->rows->has_been_filled = true;
     const Manifest* const manifest = resumed ? &resumed->checkpoint.manifest() : nullptr;
     steps_->rows->set_origin({resumed ? rows_of(resumed->checkpoint) : nullptr,
                               bytes_of_tables(declared_.specs(), manifest)});

@@ -45,6 +45,8 @@ class NodeState {
   bool lacks_model() const;
   // Also true while a model that differs from the others' is being replaced.
   bool awaits_model() const;
+  // Whether it has joined and still waits for its share of the rows of exact steps.
+  bool lacks_rows() const;
   // On the leader of exact steps: see steps::RowPlanner::drain().
   Drain drain(std::span<const NodeId> nodes);
   bool waits_for_device() const { return steps_ && steps_->waits_for_device; }

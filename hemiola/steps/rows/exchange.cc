@@ -169,6 +169,8 @@ void RowExchange::adopt_plan(Outbox& out) {
     rows_.write_copy(move.partition, copy.put(move.partition));
     send(move.receiver, std::move(copy), out);
   }
+  const auto has_one_copy = [](const Holders& h) { return std::ranges::count(h, kNobody) > 0; };
+  rows_.has_been_filled |= held > 0 && std::ranges::none_of(plan_.holders, has_one_copy);
 }
 
 void RowExchange::load(Instant now, Outbox& out) {

@@ -54,6 +54,8 @@ class HeldRows {
   std::optional<std::vector<RowGradient>> update;
   // Each partition is saved by one of its holders.
   PartitionSet to_save;
+  // False in a node that has joined, until it holds rows and every row has two copies.
+  bool has_been_filled = false;
 
   // The program may call these between two steps. With `freezes`, the views stay valid and
   // unchanged during later steps, at a cost of frozen_bytes().
