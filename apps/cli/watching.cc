@@ -31,12 +31,10 @@ std::string current_status(const WatchOptions& options, std::set<std::string>& r
   using enum ControlRequest::What;
   std::string text;
   for (const std::string& folder : folders) {
-    for (const std::string& run : runs_in(folder)) {
-      const auto answer = ask_running_job(run, {options.json ? status_as_json : status});
-      if (!answer) continue;
-      text += (text.empty() || options.json ? "" : "\n") + answer->text;
-      runs.insert(run);
-    }
+    const auto answer = ask_running_job(folder, {options.json ? status_as_json : status});
+    if (!answer) continue;
+    text += (text.empty() || options.json ? "" : "\n") + answer->text;
+    runs.insert(answer->run_folder);
   }
   return text;
 }

@@ -11,8 +11,8 @@ struct WatchOptions {
   bool watches = false, json = false;
 };
 
-// Both print on standard output, and throw Error.
-// Returns the exit code, which after --watch is 1 unless all the jobs have finished.
+// Both print on standard output, and throw Error. The status returns the exit code, which after
+// --watch is 1 unless all the watched jobs have finished.
 int show_status(const WatchOptions& options);
 void show_logs(const WatchOptions& options);
 

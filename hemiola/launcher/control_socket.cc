@@ -93,7 +93,8 @@ std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
   if (line == std::string::npos) {
     throw Error("the launcher of " + run_folder + " does not answer");
   }
-  return ControlResponse{response->substr(0, line) == "yes", response->substr(line + 1)};
+  return ControlResponse{response->substr(0, line) == "yes", response->substr(line + 1),
+                         run_folder};
 }
 
 std::optional<ControlResponse> ask_running_job(const std::string& folder,

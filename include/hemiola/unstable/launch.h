@@ -106,7 +106,8 @@ struct ControlRequest {
 
 struct ControlResponse {
   bool ok = false;
-  std::string text;  // complete lines for the user
+  std::string text;             // complete lines for the user
+  std::string run_folder = {};  // of the job that has answered
 };
 
 // Sends the request to the supervisor of the newest live run in `folder`, which is a run's folder
