@@ -28,6 +28,14 @@ struct NodeSpeed {
   double micro_batches = 0;        // that it has contributed to the step
 };
 
+// In micro-batches per second, without the nodes whose speed is not known.
+inline double summed_speed(const std::vector<NodeSpeed>& nodes) {
+  double speed = 0;
+  for (const NodeSpeed& node : nodes)
+    speed += node.micro_batch_seconds > 0 ? 1 / node.micro_batch_seconds : 0;
+  return speed;
+}
+
 struct StepSample {
   StepWork work;
   std::vector<NodeSpeed> nodes;  // by rank

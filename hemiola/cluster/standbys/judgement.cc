@@ -34,13 +34,6 @@ Set with(Set set, size_t machine) {
   return set;
 }
 
-double speed_of(const Machine& machine) {
-  double speed = 0;
-  for (const NodeSpeed& node : machine.speeds)
-    speed += node.micro_batch_seconds > 0 ? 1 / node.micro_batch_seconds : 0;
-  return speed;
-}
-
 double update_of(const Machine& machine) {
   double longest = 0;
   for (const NodeSpeed& node : machine.speeds) longest = std::max(longest, node.update_seconds);
@@ -149,7 +142,7 @@ class Judge {
     const std::function<double(size_t)> costs[] = {
         [&](size_t m) { return link_time(best, m).total(); },
         [&](size_t m) { return update_of(machine(m)); },
-        [&](size_t m) { return -speed_of(machine(m)); }};
+        [&](size_t m) { return -summed_speed(machine(m).speeds); }};
     for (Set start; start != best;) {
       start = best;
       double shortest = step_of(best);
@@ -189,7 +182,7 @@ class Judge {
     if (is_exact() && fleet_.work.micro_batches <= nodes_in(others))
       return Cause::few_micro_batches;
     if (update_of(machine(m)) >= computing(others)) return Cause::slow_update;
-    if (is_idle(machine(m)) && speed_of(machine(m)) > 0) return Cause::slow_compute;
+    if (is_idle(machine(m)) && summed_speed(machine(m).speeds) > 0) return Cause::slow_compute;
     return 2 * link.total() >= computing(others) - computing(all) ? of_link : Cause::no_gain;
   }
 

@@ -61,16 +61,10 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
 // The survivors compute the others' micro-batches, and all else takes as long as before.
 PaceMeter PaceMeter::for_survivors(const std::vector<size_t>& ranks) const {
   if (!has_long_steps() || usual()->work.kind != StepWork::Kind::exact) return {};
-  const auto speed_of = [](const std::vector<NodeSpeed>& nodes) {
-    double speed = 0;
-    for (const NodeSpeed& node : nodes)
-      speed += node.micro_batch_seconds > 0 ? 1 / node.micro_batch_seconds : 0;
-    return speed;
-  };
   Pace pace = *usual();
   pace.nodes.clear();
   for (const size_t rank : ranks) pace.nodes.push_back(usual()->nodes.at(rank));
-  const double before = speed_of(usual()->nodes), after = speed_of(pace.nodes);
+  const double before = summed_speed(usual()->nodes), after = summed_speed(pace.nodes);
   if (after == 0) return {};
   pace.seconds += pace.work.micro_batches * (1 / after - 1 / before);
   for (NodeSpeed& node : pace.nodes) node.micro_batches *= before / after;

@@ -47,7 +47,7 @@ class PaceMeter {
   double overdue_step(Instant now) const;
 
   std::deque<Pace> samples_;
-  bool is_predicted_ = false;  // the only sample is
+  bool is_predicted_ = false;  // `samples_` has only the prediction of for_survivors()
   std::optional<StepSample> latest_;
   Instant latest_at_;  // or the latest pause
   // The sample in progress, as sums. It has not begun while the steps are warming up.
