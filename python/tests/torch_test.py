@@ -203,6 +203,12 @@ def test_gradients_that_rounding_would_bury_get_a_warning(join, recwarn, compres
     assert any("values in 'weight'" in str(each.message) for each in recwarn) == warns
 
 
+def test_a_setting_overrides_the_argument_for_compression(join):
+    model = nn.Linear(100, 1)
+    with pytest.raises(hemiola.Error, match="topk"):
+        join(model, compress="quantise(8)", settings={"sync.compress": "topk(0.1)"})
+
+
 def test_a_checkpoint_whose_grid_is_damaged_gives_way_to_the_one_before(capfd):
     def train(epochs, folder):
         torch.manual_seed(0)

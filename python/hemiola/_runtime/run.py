@@ -100,7 +100,7 @@ class Run:
             self._release, checkpoint_url, on_event, name=name or _default_name(),
             scheme=scheme or "", seed=whole_number(seed, "seed", 0, 2**64 - 1),
             folder=os.fspath(folder or ""), resume=None if resume is None else os.fspath(resume),
-            settings=setting_texts(settings) + ([f"sync.compress={compress}"] if compress else []),
+            settings=([f"sync.compress={compress}"] if compress else []) + setting_texts(settings),
             quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
@@ -520,10 +520,11 @@ class Run:
     @property
     def is_leader(self) -> bool:
         """Whether this worker's node is the leader now. For output and files, ask is_writer."""
-        if self._is_leader and not self.is_writer:
+        leads = self._is_leader
+        if leads and not self.is_writer:
             warnings.warn("this node leads, but files, plots and trackers belong to the node on "
                           "the launcher's machine; guard them with run.is_writer", stacklevel=2)
-        return self._is_leader
+        return leads
 
     @property
     def _is_leader(self) -> bool:
@@ -630,7 +631,8 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
         resume: a run, a checkpoint or a saved model to continue from, True for the job's newest
             run, or "auto" to continue only if there is a checkpoint.
         settings: any settings of job.*, sync.*, cluster.* and checkpoint.*, such as
-            {"checkpoint.every": "5 min"}. `hemiola options --all` lists them.
+            {"checkpoint.every": "5 min"}. `hemiola options --all` lists them. They override
+            the other arguments.
         quiet: print only warnings and errors.
         checkpoint_url: an fsspec URL that gets a copy of each checkpoint. A job that has nothing
             else to resume from resumes from the newest one there.
