@@ -46,7 +46,7 @@ from typing import NamedTuple
 
 import torch
 import transformers
-from hard_run_job.task import MICRO_BATCHES, MODEL, PAIRS, TOKENS, VALIDATION_PAIRS
+from hard_run_job.task import MICRO_BATCHES, MODEL, PAIRS, TOKENS
 from hemiola._base.program import PROGRAM
 from jobs import ROOT, Event
 from quotas import Quotas
@@ -212,7 +212,7 @@ def prepare_job(results: Path, text: Path, steps: int) -> None:
     transformers.logging.set_verbosity_error()
     transformers.logging.disable_progress_bar()
     transformers.AutoModel.from_pretrained(MODEL)
-    pairs = VALIDATION_PAIRS + steps * MICRO_BATCHES * PAIRS
+    pairs = steps * MICRO_BATCHES * PAIRS
     with bz2.open(text, "rt") as file:
         words = file.read(8 * 2 * TOKENS * pairs)
     tokens = torch.tensor(transformers.AutoTokenizer.from_pretrained(MODEL)(words).input_ids)

@@ -12,7 +12,6 @@ import transformers
 
 MODEL = "sentence-transformers/all-MiniLM-L6-v2"
 TOKENS, PAIRS, MICRO_BATCHES = 32, 8, 16  # of a passage, of a micro-batch, of a step
-VALIDATION_PAIRS = 512
 
 
 def log(kind: str, **fields: object) -> None:
@@ -29,8 +28,7 @@ class Task:
         transformers.logging.set_verbosity_error()
         transformers.logging.disable_progress_bar()
         self.steps = int(sys.argv[1])
-        pairs = torch.load(Path(__file__).with_name("tokens.pt")).long().view(-1, 2, TOKENS)
-        self.pairs = pairs[VALIDATION_PAIRS:]
+        self.pairs = torch.load(Path(__file__).with_name("tokens.pt")).long().view(-1, 2, TOKENS)
         self.model = transformers.AutoModel.from_pretrained(MODEL, add_pooling_layer=False).train()
         self.optimizer = torch.optim.AdamW(self.model.parameters(), 5e-5, fused=True)
         self.scheduler = transformers.get_linear_schedule_with_warmup(
