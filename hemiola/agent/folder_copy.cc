@@ -133,10 +133,14 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
     const bool is_same = is_regular_file(path) &&
                          hash_bytes(read_regular_file(path)) == file.hash &&
                          (::access(path.c_str(), X_OK) == 0) == file.is_executable;
-    if (!is_same && file.bytes == 0) write(file, "");
-    if (!is_same && file.bytes > 0) missing_.push_back({offset, file});
-    if (!is_same) missing_bytes += file.bytes;
-    offset += file.bytes;
+    const uint64_t start = std::exchange(offset, offset + file.bytes);
+    if (is_same) continue;
+    missing_bytes += file.bytes;
+    if (file.bytes == 0) {
+      write(file, "");
+    } else {
+      missing_.push_back({start, file});
+    }
   }
   summary_ = fmt::format("fetching {} of the job's {} into {}", human_bytes(missing_bytes),
                          human_bytes(offset), path_);

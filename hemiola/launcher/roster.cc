@@ -322,7 +322,7 @@ void Roster::admit_if_tested(Machine& machine) {
 void Roster::refuse(MachineId machine, const std::string& problem) {
   if (!has(machine)) return;
   notices_.push_back(fmt::format("refused {}: {}", label_of(machine), problem));
-  dismissals_[machine] = {kFailedStatus, problem + "; the job goes on without this machine"};
+  dismissals_[machine] = {kFailedStatus, problem + "; this machine is left out of the job"};
   remove(machine);
 }
 

@@ -62,7 +62,7 @@ struct Tuning {
   // Leases are sized so that the leader makes an assignment at about this interval, however many
   // nodes there are.
   Duration time_between_assignments = microseconds(300);
-  double audit_budget = 0.01;  // the share of its time that the slowest node may spend on audits
+  double audit_budget = 0.01;  // the slowest node's share of time for audits that find nothing
   size_t row_piece_bytes = size_t{1} << 20;  // in a message of tables
   // See rows/planner.h. The size of the rounds adapts, but not to a time below `shortest_round`.
   size_t first_round_bytes = size_t{4} << 20;

@@ -111,8 +111,9 @@ class Run {
   void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
   // Describes the model and the data for checkpoints and reports (description.h).
   void describe(Description description);
-  // A process whose fingerprints differ from the leader's is left out of the job, and a resumed run
-  // warns if those of examples have changed. It may be a declaration, or else is collective.
+  // A process whose fingerprints differ from the leader's is left out of the job, which fails if no
+  // majority agrees. A resumed run warns if those of examples have changed. The call may be a
+  // declaration, or else is collective.
   void require_same(const std::vector<Fingerprint>& fingerprints);
 
   // Registers a variable that outlives an epoch or a step. It must have the same

@@ -74,7 +74,7 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
       !mismatch.empty()) {
     return node_name + " runs a different job: " + mismatch +
            (mismatch.starts_with("job.seed ")
-                ? "; give torch.manual_seed() the same number everywhere, or call join(seed=...)"
+                ? "; seed the program with the same number everywhere, or pass a seed to join()"
                 : "");
   }
   if (join.workers == 0 || join.workers > 65536) {

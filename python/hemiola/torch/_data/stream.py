@@ -156,7 +156,7 @@ class Stream:
         return reader.current.examples, not reader.ahead
 
     def compare_if_due(self, run: Run, pass_number: int, step: int, ends_loop: bool) -> None:
-        """Leaves out a node that has read other examples. All call it before each step."""
+        """Checks that all nodes have read the same examples. All call it before each step."""
         _, ends_pass = self.batch(pass_number, step)
         if not (step == 0 or (step + 1) % WINDOW_STEPS == 0 or ends_pass or ends_loop):
             return
