@@ -154,6 +154,7 @@ TEST(Standbys, With_long_steps_a_replacement_is_tried_against_a_predicted_step) 
                       fleet.settle();
                       ASSERT_EQ(fleet.verdicts.size(), 1u);
                       EXPECT_NEAR(fleet.verdicts[0].step_without, 1.4 * step, 0.2 * step);
+                      EXPECT_NE(fleet.verdicts[0].text.find("about"), std::string::npos);
                     });
 }
 

@@ -159,8 +159,9 @@ std::string explain(const Fleet& fleet, const std::vector<Verdict>& verdicts, si
   const bool leaves_idle =
       fleet.work.kind == StepWork::Kind::exact && fleet.work.micro_batches < nodes;
   return fmt::format(
-      "{} takes part: {} takes {} instead of {}{}", name, unit_of(fleet.work),
-      human_seconds(verdict.step_with), human_seconds(verdict.step_without),
+      "{} takes part: {} takes {} instead of {}{}{}", name, unit_of(fleet.work),
+      human_seconds(verdict.step_with), verdict.is_measured ? "" : "about ",
+      human_seconds(verdict.step_without),
       leaves_idle ? "; " + few_micro_batches(fleet.work) + ", so some nodes are idle" : "");
 }
 

@@ -247,7 +247,10 @@ class Judge {
       if (!machine(m).link) return void(verdicts_[m] = {Outcome::needs_link});  // for the cause
     }
     for (size_t m = present_.size(); m-- > members.size();) {
-      verdicts_[m] = {Outcome::takes_part, Cause::none, Override::none, after, before, true};
+      verdicts_[m] = {.outcome = Outcome::takes_part,
+                      .step_with = after,
+                      .step_without = before,
+                      .is_measured = !machine(m).is_predicted};
       if (are_idle || after >= goal) reject(m, members, staying, verdicts_[m]);
     }
   }
@@ -264,7 +267,7 @@ class Judge {
                       .step_without = before > 0          ? before
                                       : std::isinf(alone) ? 0
                                                           : alone,
-                      .is_measured = before > 0};
+                      .is_measured = before > 0 && !machine(m).is_predicted};
     }
     // The links matter only if some machines could be faster with perfect ones.
     const StepOf at_best = [&](const Set& set) {

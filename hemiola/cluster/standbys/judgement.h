@@ -36,6 +36,7 @@ struct Machine {
   // The measured step when it last took part, and that before it joined the present members. Each
   // is 0 if it is not known.
   double step_with = 0, step_without = 0;
+  bool is_predicted = false;  // `step_without` is, because a member had just been lost
   // It takes part only because the job needs that many nodes, so a newcomer may replace it.
   bool is_stopgap = false;
 };

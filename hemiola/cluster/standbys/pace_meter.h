@@ -28,10 +28,11 @@ class PaceMeter {
   // A meter for the membership that has only these ranks of the present one. If steps are long, it
   // begins with a predicted sample, so that a replacement need not wait for a measured one.
   PaceMeter for_survivors(const std::vector<size_t>& ranks) const;
+  bool is_predicted() const { return is_predicted_; }  // until the first measured sample
 
-  // The seconds of a step in the latest samples. Empty until they cover three steps, or one
-  // that is too long to keep newcomers waiting for two more.
+  // The seconds of a step in the latest samples. Empty until they cover three steps or a long one.
   std::vector<double> samples() const;
+  // Whether a sample has so much work that newcomers should not wait for two more.
   bool has_long_steps() const;
   // The current or the previous step if it is overdue, or else the fastest of the last three
   // samples, because an evaluation or a hiccup only ever makes one slower.
@@ -47,7 +48,7 @@ class PaceMeter {
   double overdue_step(Instant now) const;
 
   std::deque<Pace> samples_;
-  bool is_predicted_ = false;  // `samples_` has only the prediction of for_survivors()
+  bool is_predicted_ = false;
   std::optional<StepSample> latest_;
   Instant latest_at_;  // or the latest pause
   // The sample in progress, as sums. It has not begun while the steps are warming up.

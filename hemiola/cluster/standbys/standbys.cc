@@ -71,6 +71,7 @@ void Standbys::on_membership_changed(Instant now) {
   }
   const std::vector<MachineId> earlier = std::exchange(present_, present);
   double before = median(meter_.samples());
+  bool is_predicted = meter_.is_predicted();
   restart_meter();
   probe_.reset();
   if (present == earlier) return;
@@ -91,7 +92,10 @@ void Standbys::on_membership_changed(Instant now) {
   const bool has_same_second =
       !has_new_leader && earlier.size() > 1 && present.size() > 1 && earlier[1] == present[1];
   for (auto& [id, record] : records_) {
-    if (has_trial && record.machine.role == Role::on_trial) before = record.machine.step_without;
+    if (has_trial && record.machine.role == Role::on_trial) {
+      before = record.machine.step_without;
+      is_predicted = record.machine.is_predicted;
+    }
     if (has_new_leader) record.machine.link.reset();
     if (!has_same_second) record.machine.link_to_second.reset();
     record.is_invited = false;
@@ -108,6 +112,7 @@ void Standbys::on_membership_changed(Instant now) {
     const bool is_on_trial = machine.role != Role::member && is_comparable && before > 0;
     machine.role = is_on_trial ? Role::on_trial : Role::member;
     machine.step_without = is_on_trial ? before : 0;
+    machine.is_predicted = is_predicted;
   }
 }
 
