@@ -74,7 +74,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   }
   out.log(Level::warning,
           fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
-                      phase_ == Phase::joining ? "to admit this node"
+                      phase_ == Phase::joining ? "to admit " + name_of(options_.self)
                                                : "to confirm that all nodes are ready"));
 }
 

@@ -235,7 +235,7 @@ uint32_t Fleet::begin(const Flags& flags) {
   has_begun_ = true;
   lacks_machines_since_.reset();
   if (roster_.can_take_over()) {
-    notice("taking over the nodes of the previous launcher");
+    notice("taking over the nodes of the previous launcher, so they lose no work");
     return roster_.common_startup().nodes;
   }
   last_notice_.clear();
