@@ -635,7 +635,7 @@ def test_a_machine_that_cannot_resume_the_job_does_not_end_it(network, fleet, da
     (first := fleet.add(a)).terminate()
     assert exit_codes(first) == [STOPPED]
     b.shell(damage)
-    assert exit_codes(fleet.join(b)) == [1] and "without this machine" in log_of(b)
+    assert exit_codes(fleet.join(b)) == [1] and "is left out" in log_of(b)
     fleet.finish(fleet.add(c))
     assert has_lost_no_epoch(a, c)
 

@@ -94,7 +94,7 @@ def note_operations(run, steps_done):
             return method(*arguments)
         return call
 
-    for name in ("sum", "once", "barrier", "blocks"):
+    for name in ("sum", "_once", "barrier", "blocks"):
         setattr(run, name, recording_wrapper(name, getattr(run, name)))
 
 

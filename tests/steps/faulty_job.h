@@ -5,6 +5,7 @@
 #include <list>
 #include <set>
 
+#include "hemiola/core/exit_status.h"
 #include "hemiola/core/memory/shared_memory_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/node/simulated_node.h"
@@ -125,7 +126,7 @@ class FaultyJob {
     explicit EndObserver(Process& its) : process(its) {}
     void on(Event& event, Instant, Outbox&) override {
       const auto* over = std::get_if<JobOver>(std::get_if<Notice>(&event));
-      if (over && !over->ok) process.error = over->code;
+      if (over && !over->ok) process.error = code_of(*over);
     }
     Process& process;
   };

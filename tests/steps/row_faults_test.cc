@@ -34,6 +34,7 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
         errors.insert(*process.error);
     }
     if (errors.erase(ErrorCode::state_lost)) errors.erase(ErrorCode::job_failed);
+    errors.erase(ErrorCode::removed);  // by the proposal of a node that has died since
     EXPECT_EQ(errors, std::set<ErrorCode>()) << replay_hint;
   }
   std::printf(
