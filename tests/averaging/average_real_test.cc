@@ -68,7 +68,7 @@ TEST_P(AverageReal, Workers_converge_to_the_mean_of_their_initial_values) {
   job.average.outer_rate = 1;
   job.average.outer_momentum = 0;
   job.work_on_replicas = work;
-  const auto figures = test::try_run(job);
+  const auto figures = test::run_processes(job);
   ASSERT_EQ(figures.size(), kNodes) << "a node failed; see its output above";
   for (const auto& node : figures) {
     for (uint32_t w = 0; w < kWorkers; ++w) {

@@ -48,8 +48,8 @@ int run_node(const Processes& job, NodeId self, const std::string& folder,
   net::NodeOptions options;
   options.self = self;
   options.nodes = job.nodes;
-  options.job = "bench";
-  options.secret = "a secret of the bench";
+  options.job = "test";
+  options.secret = "a secret of the test";
   options.log = [](Level level, std::string_view line) {
     if (level >= Level::warning) std::fprintf(stderr, "%.*s\n", int(line.size()), line.data());
   };
@@ -69,11 +69,11 @@ int run_node(const Processes& job, NodeId self, const std::string& folder,
 
 }  // namespace
 
-std::vector<std::vector<double>> try_run(const Processes& job) {
+std::vector<std::vector<double>> run_processes(const Processes& job) {
   const size_t bytes = job.nodes * kFigures * sizeof(double);
   auto* shared = static_cast<double*>(
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0));
-  char name[] = "/tmp/hemiola-bench-XXXXXX";
+  char name[] = "/tmp/hemiola-test-XXXXXX";
   const std::string folder = mkdtemp(name);
   std::fflush(stdout);
   for (uint32_t n = 0; n < job.nodes; ++n) {

@@ -25,6 +25,6 @@ struct Processes {
 };
 
 // Returns each node's `figures`. If a node fails, it prints the reason and the result is empty.
-std::vector<std::vector<double>> try_run(const Processes& processes);
+std::vector<std::vector<double>> run_processes(const Processes& processes);
 
 }  // namespace hemiola::test

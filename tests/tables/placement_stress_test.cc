@@ -40,7 +40,7 @@ void run(const Case& c, TableSetup setup,
   job.workers = c.workers;
   job.setup = std::move(setup);
   job.work = work;
-  const auto figures = test::try_run(job);
+  const auto figures = test::run_processes(job);
   ASSERT_EQ(figures.size(), c.nodes) << "a node failed: see its error message above";
   for (const auto& node : figures) EXPECT_GT(node[0], 0) << "nothing was checked";
 }

@@ -38,7 +38,7 @@ void check(const Plan& plan) {
     work(port, tables, plan, expected, ledger);
     figures[port.worker().value % plan.workers_per_node] = static_cast<double>(ledger.reads);
   };
-  const auto figures = test::try_run(job);
+  const auto figures = test::run_processes(job);
   ASSERT_EQ(figures.size(), plan.nodes) << "a node failed: see its error message above";
   for (const auto& node : figures) EXPECT_GT(node[0], 1000);
 }
