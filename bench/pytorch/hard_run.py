@@ -12,13 +12,16 @@ one with stale data try to join.
 
     solo      `python train.py`, for the bits that the job must end with. It takes half an hour.
     hemiola   the run above, which takes about half an hour.
-    torchrun  half an hour of torchrun's elastic DDP with checkpoints, on the same machines and
-              under the same preemptions. It gets what it needs: no NAT, a shared disk, and batches
-              that are split by speed. Its rendezvous is not killed, and no bad machine joins.
+    torchrun  half an hour of torchrun's elastic DDP, on the same machines and under the same
+              preemptions. It sends bf16, has short timeouts, and saves every second step. It gets
+              what it needs: no NAT, a shared disk, and batches that are split by speed. Its
+              rendezvous is not killed, and no bad machine joins.
 
-A machine's time counts from when its first process has loaded the model, and is weighted by its
-quota. The *useful* share of it is the number of steps that count, times what a step takes when
-nothing disturbs it. The *computing* share has only the forward and backward passes of those steps.
+The links have no added latency. A machine's time counts from when its first process has loaded the
+model, and is weighted by its quota. (torchrun starts that process only once it admits the machine,
+so its wait does not count, and Hemiola's does.) The *useful* share of that time is spent on steps
+that count, each at the cost of the system's own undisturbed step. The *computing* share has only
+the forward and backward passes of those steps, and so compares the two systems.
 
 It needs root, iproute2, nftables, 12 GB of memory and, except for `solo`, two idle cores. The logs
 go to bench-results/hard_run/. The exit code is 1 if the run has failed or missed its budget.
@@ -256,10 +259,13 @@ def report_time(report: Report, system: str, fleet: Fleet, seconds: float, budge
     count = max(takers) - min(takers) + 1
     micro_batch = fmean(cpu for event in steps for cpu in event["computed"])
     report.log(f"{system}: {count} steps in {seconds / 60:.1f} min, with {len(fleet.lost_at)} "
-               f"preemptions; {len(undisturbed)} steps were undisturbed")
+               f"preemptions; {len(undisturbed)} steps were undisturbed, and a step had "
+               f"{fmean(map(len, takers.values())):.1f} machines on average")
     report.result(f"{system}_steps_per_minute", 60 * count / seconds, "1/min")
-    report.result(f"{system}_useful", 100 * count * median(undisturbed) / offered, "%", budget)
     report.result(f"{system}_computing", 100 * count * MICRO_BATCHES * micro_batch / offered, "%")
+    if not undisturbed:
+        return report.fail(f"{system} has taken no undisturbed step")
+    report.result(f"{system}_useful", 100 * count * median(undisturbed) / offered, "%", budget)
 
 
 def hash_of_model(folder: Path) -> str:
@@ -296,6 +302,8 @@ def torchrun(report: Report, results: Path, steps: int) -> None:
     with fleet_in(TorchrunFleet, results / "torchrun", steps) as fleet:
         seconds = fleet.run(limit=steps * PLANNED_SECONDS_PER_STEP)
         report_time(report, "torchrun", fleet, seconds, "-")
+        if fleet.main and fleet.main.poll():
+            report.fail(f"torchrun has given up; see {fleet.folder}/desk.log")
 
 
 def main() -> int:
