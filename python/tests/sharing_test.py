@@ -160,6 +160,26 @@ def test_the_status_follows_a_join_a_loss_and_a_leave_and_the_logs_are_kept(netw
     assert "result:" in ask(fleet, "logs", "run", "b").stdout
 
 
+def test_the_status_of_a_job_is_that_of_its_newest_run():
+    def shown(run):
+        answer = subprocess.run([*COMMAND, "status", run, "--json"], capture_output=True, text=True)
+        return [json.loads(line)["folder"] for line in answer.stdout.splitlines()]
+
+    with contextlib.ExitStack() as jobs:
+        for run in "runs/sleep/1", "runs/sleep/2":
+            job = jobs.enter_context(subprocess.Popen([*COMMAND, "run", "sleep", "600"]))
+            jobs.callback(job.terminate)
+            wait_until(lambda run=run: shown(run))
+        assert shown("sleep") == ["runs/sleep/2"]
+
+
+def test_a_run_that_never_begins_deletes_none_of_the_users_files():
+    Path("out/.logs").mkdir(parents=True)
+    Path("out/.logs/mine").touch()
+    subprocess.run([*COMMAND, "run", "--out=out", "false"])
+    assert Path("out/.logs/mine").exists()
+
+
 def test_machines_of_one_name_keep_their_numbers_and_the_last_one_may_not_leave(network):
     fleet = Fleet(network.public("launcher"))
     fleet.listen()
