@@ -7,6 +7,7 @@
 #include "hemiola/unstable/io/temp_folder.h"
 #include "hemiola/unstable/record/record.h"
 #include "hemiola/unstable/storage/run_folder.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/config/engine_config.h"
 #include "hemiola/config/settings_for_test.h"
 
 namespace hemiola {

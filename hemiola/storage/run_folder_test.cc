@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {

@@ -27,4 +27,5 @@ def test_each_source_compiles_alone():
     commands = list(commands_for_single_sources())
     assert len(commands) > 100
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as threads:
-        assert not "".join(threads.map(errors_of, commands))
+        errors = "".join(threads.map(errors_of, commands))
+    assert not errors, errors

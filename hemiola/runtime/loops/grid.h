@@ -4,6 +4,7 @@
 #include <span>
 
 #include "hemiola/block.h"
+#include "hemiola/core/block_plan.h"
 #include "hemiola/runtime/worker/declarations.h"
 
 namespace hemiola::runtime {
