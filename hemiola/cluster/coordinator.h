@@ -87,7 +87,7 @@ class Coordinator {
   void note_training(uint32_t pass) { work_.note_training(pass); }  // before on_plan()
   void on_step(const StepSample& step, Instant now) { standbys_.on_step(step, now); }
   // Call it after on_tick(). Returns the machines' standings, unless there was nothing to judge.
-  std::vector<standbys::Standing> judge_machines(uint32_t nodes_for_tables, bool will_rebalance,
+  std::vector<standbys::Standing> judge_machines(standbys::StateSize state, bool will_rebalance,
                                                  Instant now, Outbox& out);
 
   // While this is set, nodes that ask to leave have to wait.

@@ -183,7 +183,7 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   propose_membership(now, out);
 }
 
-std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_tables,
+std::vector<standbys::Standing> Coordinator::judge_machines(standbys::StateSize state,
                                                             bool will_rebalance, Instant now,
                                                             Outbox& out) {
   auto samples = work_.take_samples();
@@ -200,8 +200,8 @@ std::vector<standbys::Standing> Coordinator::judge_machines(uint32_t nodes_for_t
   if (!may_change) return {};
   std::vector<standbys::Standing> standings;
   if (dismissed_.empty()) {
-    auto changes = standbys_.update(planner_.joining(), planner_.asking_to_leave(),
-                                    nodes_for_tables, now, out);
+    auto changes =
+        standbys_.update(planner_.joining(), planner_.asking_to_leave(), state, now, out);
     dismissed_ = std::move(changes.dismissed);
     standings = std::move(changes.standings);
   }

@@ -124,8 +124,8 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
     status_.set_leader_status(coordinator_->waits(now), now);
     if (phase_ == Phase::running && !store_.unreachable_since()) {
-      if (auto standings = coordinator_->judge_machines(node_.nodes_for_tables(),
-                                                        rebalancing_.is_expected, now, out);
+      if (auto standings =
+              coordinator_->judge_machines(node_.state_size(), rebalancing_.is_expected, now, out);
           !standings.empty())
         node_.on_standings(std::move(standings));
     }

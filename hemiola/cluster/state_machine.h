@@ -70,8 +70,7 @@ struct NodeLink {
   std::function<bool()> only_receives = [] { return false; };
   std::function<std::vector<WorkerSample>()> workers = [] { return std::vector<WorkerSample>(); };
   std::function<void(const JobOver&)> on_end = [](auto&) {};
-  // How many nodes should have the tables, so that these can still grow.
-  std::function<uint32_t()> nodes_for_tables = [] { return 0; };
+  std::function<standbys::StateSize()> state_size = [] { return standbys::StateSize(); };
   // On the leader. It is asked again and again while these members want to leave.
   Coordinator::Drainer drain = [](auto) { return Drain::complete; };
   // On the leader, with each heartbeat at which machines were judged.

@@ -143,6 +143,34 @@ TEST(Standbys, A_newcomer_does_not_wait_for_many_long_steps) {
                     });
 }
 
+TEST(Standbys, A_newcomer_does_not_wait_for_a_long_step_in_which_nobody_is_probed) {
+  const FleetJob job{.machines = {kNear, kNewNear, kNewNear, kNewNear, kNewNear},
+                     .micro_batch_seconds = 1};
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    fleet.measure(0, 0);
+    for (size_t machine = 1; machine <= 4; ++machine) fleet.add(machine), fleet.measure(0, 1);
+    EXPECT_TRUE(fleet.takes_part(1));
+  });
+}
+
+// The link carries the compressed sums in less than a step, but the state only in minutes.
+TEST(Standbys, A_trial_that_would_stop_the_job_for_long_waits_until_it_might_have_paid) {
+  const FleetMachine thin{.up = 2 * kMegabit, .down = 2 * kMegabit, .comes_later = true};
+  const FleetJob job{.machines = {kNear, thin},
+                     .values = 2'500'000,
+                     .micro_batch_seconds = 1,
+                     .settings = {kCompress}};
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    fleet.add(1);
+    fleet.measure(0, 8);
+    EXPECT_EQ(fleet.generation(), 1u);
+    ASSERT_EQ(fleet.verdicts.size(), 1u);
+    EXPECT_EQ(fleet.verdicts[0].problem, "transfer");
+    fleet.measure(0, 8);
+    EXPECT_TRUE(fleet.takes_part(1));
+  });
+}
+
 TEST(Standbys, With_long_steps_a_replacement_is_tried_against_a_predicted_step) {
   UnequalFleet::run({.machines = {kNear, kNear, kNear, kNewNear}, .micro_batch_seconds = 2},
                     [](UnequalFleet& fleet) {
@@ -154,7 +182,6 @@ TEST(Standbys, With_long_steps_a_replacement_is_tried_against_a_predicted_step) 
                       fleet.settle();
                       ASSERT_EQ(fleet.verdicts.size(), 1u);
                       EXPECT_NEAR(fleet.verdicts[0].step_without, 1.4 * step, 0.2 * step);
-                      EXPECT_NE(fleet.verdicts[0].text.find("about"), std::string::npos);
                     });
 }
 

@@ -97,6 +97,11 @@ std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
           "it needs {} between two steps, as for the optimizer, so {}; under the scheme diloco "
           "nobody would wait for that",
           human_seconds(node.update_seconds), steps);
+    case Cause::transfer:
+      return fmt::format(
+          "at {} the job would stop for up to {} to send it the model, so it is tried only once "
+          "it could have saved that much time",
+          human_bandwidth(link.bytes_per_second), human_seconds(pause_for(fleet, machine)));
     default:
       return fleet.work.kind == StepWork::Kind::pass
                  ? fmt::format("{}; its link has {} and a round trip of {}", steps,
@@ -167,7 +172,8 @@ std::string explain(const Fleet& fleet, const std::vector<Verdict>& verdicts, si
 
 const char* name_of(Cause cause) {
   constexpr const char* kNames[] = {
-      "", "bandwidth", "latency", "few_micro_batches", "slow_compute", "slow_update", "no_gain"};
+      "",         "bandwidth", "latency", "few_micro_batches", "slow_compute", "slow_update",
+      "transfer", "no_gain"};
   return kNames[static_cast<size_t>(cause)];
 }
 

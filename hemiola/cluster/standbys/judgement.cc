@@ -19,6 +19,9 @@ constexpr double kClearGain = 1.1;
 // A trial ends after the fewest samples if they agree, and otherwise after the most.
 constexpr size_t kFewestSamples = 3, kMostSamples = 15;
 constexpr double kNoise = 1.05;
+// A newcomer may stop the job for that long, or for as long as the shortest trial, without more
+// ado.
+constexpr double kHarmlessPauseSeconds = 30;
 // Beyond those for its micro-batches.
 constexpr double kRoundTripsPerStep = 2;
 
@@ -309,6 +312,12 @@ class Judge {
            fleet_.step * nodes_in(present_);
   }
 
+  // As in the ski-rental problem, a long pause is risked once waiting may have cost as much.
+  bool is_worth_its_pause(const Machine& standby) const {
+    const double harmless = std::max(kHarmlessPauseSeconds, kFewestSamples * fleet_.step);
+    return pause_for(fleet_, standby) <= harmless + standby.missed_seconds;
+  }
+
   void judge_standbys(bool may_try) {
     Set standbys, invited = present_;
     for (size_t m = present_.size(); m < fleet_.machines.size(); ++m) standbys.push_back(m);
@@ -328,11 +337,14 @@ class Judge {
         const double step = std::max(model(after_admitting(m)), standby.step_with);
         const bool may_help =
             standby.step_with > 0 ? step * kClearGain < fleet_.step : step < median(fleet_.steps);
-        if (may_help && invited != present_ && is_outrun(m, invited)) continue;
-        if (may_help) invited = with(invited, m);
-        verdicts_[m] = {may_help ? Outcome::takes_part : Outcome::waits,
-                        may_help ? Cause::none : cause_of(m, present_), Override::none, step,
-                        median(fleet_.steps)};
+        const Cause cause = !may_help                     ? cause_of(m, present_)
+                            : is_worth_its_pause(standby) ? Cause::none
+                                                          : Cause::transfer;
+        const bool is_tried = cause == Cause::none;
+        if (is_tried && invited != present_ && is_outrun(m, invited)) continue;
+        if (is_tried) invited = with(invited, m);
+        verdicts_[m] = {is_tried ? Outcome::takes_part : Outcome::waits, cause, Override::none,
+                        step, median(fleet_.steps)};
       }
     }
   }
@@ -348,6 +360,10 @@ class Judge {
 double median(std::vector<double> values) {
   std::ranges::sort(values);
   return values.empty() ? 0 : values[values.size() / 2];
+}
+
+double pause_for(const Fleet& fleet, const Machine& newcomer) {
+  return fleet.state_bytes / newcomer.link->bytes_per_second;
 }
 
 std::vector<Verdict> judge(const Fleet& fleet) { return Judge(fleet).verdicts(); }

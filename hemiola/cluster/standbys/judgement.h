@@ -39,6 +39,8 @@ struct Machine {
   bool is_predicted = false;  // `step_without` is, because a member had just been lost
   // It takes part only because the job needs that many nodes, so a newcomer may replace it.
   bool is_stopgap = false;
+  // The most time that this standby could have saved the job since it last looked useless.
+  double missed_seconds = 0;
 };
 
 // All times are in seconds.
@@ -47,6 +49,7 @@ struct Fleet {
   std::vector<Machine> machines;  // in order of seniority, so the standbys are last
   uint32_t min_nodes = 1;
   Override reason_for_min_nodes = Override::min_nodes;
+  double state_bytes = 0;          // that the job sends a newcomer while it stands still
   std::vector<double> steps = {};  // recent samples; empty until there are enough
   // What all of the latest steps have taken at least. That may be a step which has not ended.
   double step = 0;
@@ -64,6 +67,7 @@ struct Verdict {
     few_micro_batches,
     slow_compute,
     slow_update,
+    transfer,
     no_gain
   };
 
@@ -76,6 +80,9 @@ struct Verdict {
 };
 
 double median(std::vector<double> values);  // 0 if there are none
+
+// For how long the job would stand still if the machine joined. REQUIRES: its link is known.
+double pause_for(const Fleet& fleet, const Machine& newcomer);
 
 // Returns a verdict for each machine.
 std::vector<Verdict> judge(const Fleet& fleet);

@@ -49,6 +49,13 @@ TEST(Judgement, A_trial_goes_on_while_its_samples_disagree) {
   EXPECT_EQ(outcome(std::vector(15, 15.1)), Outcome::waits);
 }
 
+TEST(Judgement, A_trial_against_a_predicted_step_is_not_reported_as_measured) {
+  Fleet fleet = fleet_of({kMember, kMember, kOnTrial}, {12, 12, 12});
+  EXPECT_TRUE(judge(fleet)[2].is_measured);
+  fleet.machines[2].is_predicted = true;
+  EXPECT_FALSE(judge(fleet)[2].is_measured);
+}
+
 TEST(Judgement, Of_two_that_come_together_only_the_one_with_a_slow_optimizer_goes) {
   Machine slow = kOnTrial;
   slow.speeds[0].update_seconds = 20;

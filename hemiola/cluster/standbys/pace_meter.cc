@@ -127,7 +127,7 @@ std::optional<Pace> PaceMeter::pace(Instant now) const {
 bool PaceMeter::is_early_in_step(Duration tolerance, Instant now) const {
   const double step = samples_.empty() ? 0 : samples_.back().seconds;
   if (latest_ && latest_->work.kind == StepWork::Kind::pass) return true;  // it has no all-reduce
-  return now - last_step_ended_ <= std::max(tolerance, seconds(step / (has_long_steps() ? 2 : 4)));
+  return time_in_step(now) <= std::max(tolerance, seconds(step / (has_long_steps() ? 2 : 4)));
 }
 
 }  // namespace hemiola::standbys

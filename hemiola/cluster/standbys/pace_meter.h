@@ -37,6 +37,7 @@ class PaceMeter {
   // The current or the previous step if it is overdue, or else the fastest of the last three
   // samples, because an evaluation or a hiccup only ever makes one slower.
   std::optional<Pace> pace(Instant now) const;
+  Duration time_in_step(Instant now) const { return now - last_step_ended_; }
   // Whether a step has just begun, so that a probe is unlikely to compete with its all-reduce.
   bool is_early_in_step(Duration tolerance, Instant now) const;
 

@@ -18,7 +18,7 @@ constexpr Duration kPersistence = seconds(30), kLongestGap = seconds(120);
 // last trial has been earned back 100 times.
 constexpr double kReviewSeconds = 60, kCostFactor = 100;
 // A probe may cost the job a second.
-constexpr Duration kBetweenReviews = seconds(100);
+constexpr Duration kBetweenReviews = seconds(100), kLongestStepThatProbesSpoil = seconds(10);
 constexpr uint32_t kMostCountedDismissals = 4;
 // The members' links are measured again if the step has changed by the first factor, but not more
 // than once a minute unless it has grown by the second.
@@ -38,6 +38,14 @@ double share_of(const Machine& machine, const StepWork& work) {
   double share = 0;
   for (const NodeSpeed& node : machine.speeds) share += node.micro_batches / work.micro_batches;
   return share;
+}
+
+void note_missed_time(Machine& machine, const Verdict& verdict, Duration passed) {
+  if (verdict.step_with < verdict.step_without) {
+    machine.missed_seconds += passed.seconds() * (1 - verdict.step_with / verdict.step_without);
+  } else {
+    machine.missed_seconds = 0;
+  }
 }
 
 void forget_measurements(Machine& machine) {
@@ -105,6 +113,7 @@ void Standbys::on_membership_changed(Instant now) {
     Record& record = records_[id];
     Machine& machine = record.machine;
     if (machine.role == Role::standby) {
+      machine.missed_seconds = 0;
       record.admitted_at = now;
       record.steps_at_admission = steps_;
       record.standing = {};
@@ -117,7 +126,9 @@ void Standbys::on_membership_changed(Instant now) {
 }
 
 void Standbys::on_step(StepSample step, Instant now) {
-  if (step.has_ended && std::exchange(has_probed_, probe_.has_value())) step.is_untypical = true;
+  if (step.has_ended && std::exchange(has_probed_, probe_.has_value()) &&
+      meter_.time_in_step(now) < kLongestStepThatProbesSpoil)
+    step.is_untypical = true;
   meter_.on_step(step, now);
   steps_ += step.has_ended ? step.fraction : 0;
   last_step_at_ = now;
@@ -254,16 +265,18 @@ void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
 }
 
 Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
-                                   const std::set<NodeId>& leaving, uint32_t nodes_for_tables,
-                                   Instant now, Outbox& out) {
+                                   const std::set<NodeId>& leaving, StateSize state, Instant now,
+                                   Outbox& out) {
   // Without steps, a program need not loop over blocks at all, and nobody may wait for that.
   is_judging_ = options_.has_steps || (last_step_at_ && now - *last_step_at_ < kLongestGap);
   if (!is_judging_) return {};
   const std::vector<MachineId> ids = take_census(joining, leaving);
   if (ids.size() < 2) return {};
-  Fleet fleet{.min_nodes = std::max({options_.min_nodes, nodes_for_tables, 1u}),
-              .reason_for_min_nodes =
-                  nodes_for_tables > options_.min_nodes ? Override::memory : Override::min_nodes,
+  Fleet fleet{.min_nodes = std::max({options_.min_nodes, state.nodes_for_tables, 1u}),
+              .reason_for_min_nodes = state.nodes_for_tables > options_.min_nodes
+                                          ? Override::memory
+                                          : Override::min_nodes,
+              .state_bytes = state.bytes,
               .steps = meter_.samples(),
               .has_long_steps = meter_.has_long_steps()};
   const std::optional<Pace> pace = meter_.pace(now);
@@ -302,6 +315,8 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
     const bool is_decided = verdict.override != Override::none ||
                             (lacking == verdicts.end() && (verdict.outcome == Outcome::takes_part ||
                                                            verdict.outcome == Outcome::waits));
+    if (is_decided && record.machine.role == Role::standby)
+      note_missed_time(record.machine, verdict, options_.heartbeat);
     if (is_decided && is_confirmed(record, verdict, now))
       apply(fleet, verdicts, m, record, changes, now, out);
     Standing& standing = record.standing;

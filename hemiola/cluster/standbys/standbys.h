@@ -34,6 +34,11 @@ struct Standing {
   double bytes_per_second = 0;  // of its link, when that was last measured
 };
 
+struct StateSize {
+  uint32_t nodes_for_tables = 0;  // how many nodes should have them, so that they can still grow
+  double bytes = 0;               // about what a new node receives
+};
+
 class Standbys {
  public:
   // Both arguments must outlive this. `membership` is always the coordinator's current one.
@@ -56,9 +61,9 @@ class Standbys {
     std::vector<Standing> standings;  // of all machines, or of none if nothing was judged
   };
   // Call it with each heartbeat while the workers run and the membership may change. `leaving` are
-  // the members that have asked to leave. The tables need the memory of `nodes_for_tables`.
+  // the members that have asked to leave.
   Changes update(const std::map<NodeId, Join>& joining, const std::set<NodeId>& leaving,
-                 uint32_t nodes_for_tables, Instant now, Outbox& out);
+                 StateSize state, Instant now, Outbox& out);
 
  private:
   using MachineId = uint64_t;  // FailureDomain::machine

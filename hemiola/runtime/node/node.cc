@@ -155,7 +155,11 @@ NodeLink Node::link_for_cluster() {
           .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
           .workers = sample_workers,
           .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },
-          .nodes_for_tables = [this] { return nodes_for_tables(); },
+          .state_size =
+              [this] {
+                return standbys::StateSize{nodes_for_tables(),
+                                           declared().state_bytes(config_.cluster.nodes)};
+              },
           .drain = [this](std::span<const NodeId> nodes) { return state_->drain(nodes); },
           .on_standings = [this](auto standings) { publish(standings); }};
 }

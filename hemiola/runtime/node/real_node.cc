@@ -60,18 +60,6 @@ FailureDomain failure_domain_of(const NodePlace& place) {
   return {.host = hash_bytes(boot_id), .machine = hash_bytes(place.address)};
 }
 
-// About how many floats a new node receives. The size of sparse tables is not known yet.
-uint64_t state_values_of(const Declarations& declared, uint32_t nodes) {
-  uint64_t values = 0;
-  for (const TableSpec& table : declared.specs()) {
-    values += uint64_t{table.rows} * table.row_length * declared.replication_factor() / nodes;
-  }
-  if (const auto& steps = declared.exact_steps()) {
-    for (const SummedTensor& tensor : steps->tensors) values += 3 * tensor.size;  // with Adam
-  }
-  return std::max<uint64_t>(values, declared.averaged_values());
-}
-
 }  // namespace
 
 RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
@@ -365,7 +353,7 @@ void RealNode::on_ready(const std::exception* failure) {
                              steps && steps->bits > 0, steps && !steps->tables.empty()};
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
-    cluster_->state_values = state_values_of(node_->declared(), setup_.engine().cluster.nodes);
+    cluster_->state_bytes = node_->declared().state_bytes(setup_.engine().cluster.nodes);
     const Description& description = node_->declared().description();
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),

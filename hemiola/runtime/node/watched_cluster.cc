@@ -56,7 +56,7 @@ void WatchedCluster::note_members(const std::vector<Member>& members) {
 // steps all machines wait for a silent one, but would go on while its replacement starts.
 void WatchedCluster::update_replacement_time() {
   if (start_seconds_ == 0) return;  // it is not prepared yet
-  const double transfer = static_cast<double>(state_values * sizeof(float)) / 125e6;
+  const double transfer = state_bytes / 125e6;
   const double share = sync_method.has_exact_steps ? share_of_machine_ : 1;
   set_replacement_time(
       std::max(kShortestReplacementTime, seconds(share * start_seconds_ + transfer)));

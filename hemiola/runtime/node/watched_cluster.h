@@ -34,15 +34,14 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
-  // Set this, `averaged_values` and `state_values` before the event Prepared.
+  // Set this, `averaged_values` and `state_bytes` before the event Prepared.
   SyncMethod sync_method;
   // The floats in this node's replicas. Each 2^24 allow one more second of silence.
   uint64_t averaged_values = 0;
   // Emit StopRequested at the next request to stop. The signal thread must not: a listener could
   // block it, and a second signal would then not end the process.
   bool reports_stop_request = false;
-  // The floats that a new node has to receive.
-  uint64_t state_values = 0;
+  double state_bytes = 0;                           // that a new node has to receive
   std::function<void(const JobOver&)> before_exit;  // of a process whose program hangs
   std::function<void(const std::string& reason)> on_standby;
 

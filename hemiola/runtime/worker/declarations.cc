@@ -483,6 +483,17 @@ uint64_t Declarations::dense_values() const {
   return std::max(values, averaged_values());
 }
 
+double Declarations::state_bytes(uint32_t nodes) const {
+  uint64_t values = 0;
+  for (const TableSpec& table : specs())
+    values += uint64_t{table.rows} * table.row_length * replication_factor() / nodes;
+  if (exact_steps_) {
+    for (const SummedTensor& tensor : exact_steps_->tensors)
+      values += 3 * tensor.size;  // with Adam
+  }
+  return static_cast<double>(std::max(values, averaged_values()) * sizeof(float));
+}
+
 bool Declarations::is_replica(const DeclaredTable& candidate) const {
   return borrows_replicas() && std::ranges::any_of(replicas_, [&](const DeclaredReplica& replica) {
            return replica.table && &table(*replica.table) == &candidate;

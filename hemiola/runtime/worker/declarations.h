@@ -96,6 +96,8 @@ class Declarations {
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
   // The larger of averaged_values() and the floats summed in an exact step.
   uint64_t dense_values() const;
+  // About what a new one of that many nodes receives. The size of sparse tables is not known.
+  double state_bytes(uint32_t nodes) const;
   bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
   uint32_t replication_factor() const;
   // Exact tables need stamps only in a fault-tolerant job.
