@@ -13,7 +13,7 @@ one with stale data try to join.
     solo      `python train.py`, for the bits that the job must end with. It takes half an hour.
     hemiola   the run above, which takes about half an hour.
     torchrun  half an hour of torchrun's elastic DDP, on the same machines and under the same
-              preemptions. It sends bf16, has short timeouts, and saves every second step. It gets
+              preemptions. It sends bf16, has short timeouts, and saves after every step. It gets
               what it needs: no NAT, a shared disk, and batches that are split by speed. Its
               rendezvous is not killed, and no bad machine joins.
 

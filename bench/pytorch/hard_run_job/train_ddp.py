@@ -11,7 +11,6 @@ from task import MICRO_BATCHES, PAIRS, Task
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import bf16_compress_hook
 
 CHECKPOINT = Path(os.environ["EVENTS"]).with_name("checkpoint.pt")  # on a disk that all share
-CHECKPOINT_EVERY = 2  # steps; about Young's optimum for a restart every minute
 
 task = Task()
 dist.init_process_group("gloo", timeout=timedelta(seconds=60))  # slow machines start later
@@ -21,6 +20,7 @@ parts = {"model": task.model, "optimizer": task.optimizer, "scheduler": task.sch
 if CHECKPOINT.exists():
     for name, state in torch.load(CHECKPOINT).items():
         parts[name].load_state_dict(state)
+dist.barrier()  # so that the slowest machine's start does not count against the short limit
 model = torch.nn.parallel.DistributedDataParallel(task.model, process_group=group, init_sync=False)
 # DDP refuses this hook by its name unless it finds NCCL.
 model.register_comm_hook(group, lambda group, bucket: bf16_compress_hook(group, bucket))
@@ -39,7 +39,7 @@ for number in range(task.scheduler.last_epoch, task.steps):
         with model.no_sync() if count < len(own) else contextlib.nullcontext():
             task.compute(model, pairs, len(speeds) / MICRO_BATCHES)
     task.update(number)
-    if dist.get_rank() == 0 and (number + 1) % CHECKPOINT_EVERY == 0:
+    if dist.get_rank() == 0:  # a checkpoint costs far less than the step that it saves
         draft = CHECKPOINT.with_suffix(".draft")
         torch.save({name: part.state_dict() for name, part in parts.items()}, draft)
         draft.replace(CHECKPOINT)
