@@ -22,10 +22,10 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
     const bool leases = seed % 7 == 0;
     FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, leases ? with_leases : kWithTables);
     if (leases) job.with_leases();
-    const uint64_t lost_before = tally.model_lost;
+    const Tally before = tally;
     ASSERT_EQ(job.with_devices().with_machines().run(leases ? leased : expected, tally), "")
         << replay_hint;
-    if (tally.model_lost == lost_before) continue;
+    if (tally.model_lost == before.model_lost) continue;
     // The oracle would take any error of all nodes for a loss of the model.
     std::set<ErrorCode> errors;
     for (const FaultyJob::Process& process : job.processes()) {
@@ -34,7 +34,8 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
         errors.insert(*process.error);
     }
     if (errors.erase(ErrorCode::state_lost)) errors.erase(ErrorCode::job_failed);
-    errors.erase(ErrorCode::removed);  // by the proposal of a node that has died since
+    // A node may be removed by the proposal of one that has been killed since.
+    if (tally.kills > before.kills) errors.erase(ErrorCode::removed);
     EXPECT_EQ(errors, std::set<ErrorCode>()) << replay_hint;
   }
   std::printf(
