@@ -10,6 +10,7 @@ namespace {
 constexpr int64_t kSilenceLimitFactor = 4;  // times the longest recent gap between heartbeats
 constexpr int64_t kOverdueHeartbeats = 3;
 constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with each heartbeat
+constexpr double kAssumedBytesPerSecond = 125e6;
 
 }  // namespace
 
@@ -32,6 +33,20 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
   const bool is_first_warning = history.logged_silence == Duration{};
   if (!is_first_warning && silence < history.logged_silence + o.silence_repeat) return {};
   return {Silence::warn, description + ": waiting for it"};
+}
+
+Duration replacement_time(const ReplacementCost& cost, const std::vector<Member>& members,
+                          uint32_t min_nodes) {
+  std::map<uint64_t, uint32_t> nodes_by_machine;
+  for (const Member& member : members) ++nodes_by_machine[member.domain.machine];
+  const bool can_lose_any = std::ranges::all_of(nodes_by_machine, [&](const auto& machine) {
+    return members.size() - machine.second >= min_nodes;
+  });
+  double start = cost.start_seconds;
+  if (cost.has_exact_steps && can_lose_any && !members.empty())
+    start /= static_cast<double>(nodes_by_machine.size());
+  return std::max(kShortestReplacementTime,
+                  seconds(start + cost.state_bytes / kAssumedBytesPerSecond));
 }
 
 void FailureDetector::expect(NodeId peer, Expectation expected, Instant now) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "hemiola/cluster/options.h"
+#include "hemiola/core/membership.h"
 #include "hemiola/core/types.h"
 
 namespace hemiola {
@@ -43,6 +44,17 @@ struct SilenceVerdict {
 // all limits.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
+
+struct ReplacementCost {
+  double start_seconds = 0;  // of a new process
+  double state_bytes = 0;    // that it has to receive
+  bool has_exact_steps = false;
+};
+
+// For ClusterOptions::replacement_time. In exact steps all machines wait for a silent one, but
+// would go on while its replacement starts, if the job can lose it.
+Duration replacement_time(const ReplacementCost& cost, const std::vector<Member>& members,
+                          uint32_t min_nodes);
 
 class FailureDetector {
  public:

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <map>
 #include <utility>
 
 #include "hemiola/control/this_process.h"
@@ -40,26 +39,18 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
 }
 
 void WatchedCluster::note_members(const std::vector<Member>& members) {
-  std::map<uint64_t, uint32_t> nodes_by_machine;
-  for (const Member& member : members) ++nodes_by_machine[member.domain.machine];
-  const bool can_lose_any = std::ranges::all_of(nodes_by_machine, [&](const auto& machine) {
-    return members.size() - machine.second >= min_nodes_;
-  });
-  share_of_machine_ = can_lose_any ? 1.0 / static_cast<double>(nodes_by_machine.size()) : 1;
+  current_members_ = members;
   update_replacement_time();
   const std::lock_guard lock(members_mutex_);
   if (!members_) members_ = members;
   members_changed_.notify_all();
 }
 
-// A replacement would start as slowly as this process has, and get the state at 1 Gbit/s. In exact
-// steps all machines wait for a silent one, but would go on while its replacement starts.
+// A replacement would start as slowly as this process has.
 void WatchedCluster::update_replacement_time() {
   if (start_seconds_ == 0) return;  // it is not prepared yet
-  const double transfer = state_bytes / 125e6;
-  const double share = sync_method.has_exact_steps ? share_of_machine_ : 1;
-  set_replacement_time(
-      std::max(kShortestReplacementTime, seconds(share * start_seconds_ + transfer)));
+  const ReplacementCost cost{start_seconds_, state_bytes, sync_method.has_exact_steps};
+  set_replacement_time(replacement_time(cost, current_members_, min_nodes_));
 }
 
 std::vector<Member> WatchedCluster::wait_for_members(const std::stop_token& stop, Duration limit) {

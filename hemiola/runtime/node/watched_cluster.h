@@ -59,7 +59,7 @@ class WatchedCluster final : public ClusterStateMachine {
   EventStream& events_;
   const record::NodeRecorder& recorder_;
   double start_seconds_ = 0;
-  double share_of_machine_ = 1;  // of the job that stops if a machine is removed
+  std::vector<Member> current_members_;
   // In bytes. Each 8 MiB allow one more second of silence.
   uint64_t largest_position_ = 0;
   Instant last_sample_;
