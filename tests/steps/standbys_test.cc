@@ -153,6 +153,25 @@ TEST(Standbys, A_newcomer_does_not_wait_for_a_long_step_in_which_nobody_is_probe
   });
 }
 
+TEST(Standbys, The_short_last_step_of_an_epoch_does_not_stand_for_the_others) {
+  for (const uint32_t epoch_steps : {2, 3, 5}) {
+    for (const double micro_batch_seconds : {0.01, 0.6}) {
+      SCOPED_TRACE(fmt::format("{} steps, {} s", epoch_steps, micro_batch_seconds));
+      const FleetJob job{.machines = {kNear, kNewNear},
+                         .micro_batch_seconds = micro_batch_seconds,
+                         .epoch_steps = epoch_steps};
+      UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+        fleet.add(1);
+        fleet.settle();
+        EXPECT_TRUE(fleet.takes_part(1));
+        ASSERT_EQ(fleet.verdicts.size(), 1u);
+        EXPECT_EQ(fleet.verdicts[0].problem, "");
+        EXPECT_NEAR(fleet.verdicts[0].step_without / micro_batch_seconds, job.micro_batches, 2);
+      });
+    }
+  }
+}
+
 // The link carries the compressed sums in less than a step, but the state only in minutes.
 TEST(Standbys, A_trial_that_would_stop_the_job_for_long_waits_until_it_might_have_paid) {
   const FleetMachine thin{.up = 2 * kMegabit, .down = 2 * kMegabit, .comes_later = true};

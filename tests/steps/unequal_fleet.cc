@@ -135,7 +135,8 @@ void UnequalFleet::train(Run& run, size_t machine) {
        .load = [&](auto saved) { std::memcpy(weights.data(), saved.data(), saved.size()); },
        .averaged = {weights}});
   for (const uint64_t step : exact.steps(UINT32_MAX)) {
-    for (const uint32_t index : exact.micro_batches(job_.micro_batches)) {
+    const bool ends_epoch = job_.epoch_steps > 0 && (step + 1) % job_.epoch_steps == 0;
+    for (const uint32_t index : exact.micro_batches(ends_epoch ? 1 : job_.micro_batches)) {
       Random random(mix(step, index));
       for (size_t i = 0; i < kChanging; ++i)
         gradient[i] = weights[i] - 1 - static_cast<float>(random.normal());

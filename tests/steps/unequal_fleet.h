@@ -37,6 +37,7 @@ struct FleetJob {
   uint64_t seed = 1;
   bool has_table = false;        // a "step" is then a pass over `micro_batches` blocks
   uint32_t evaluates_every = 0;  // steps; that takes 15 s
+  uint32_t epoch_steps = 0;      // if set, the last step of each epoch has one micro-batch
 };
 
 class UnequalFleet {

@@ -28,14 +28,20 @@ void PaceMeter::on_step(const StepSample& step, Instant now) {
   latest_ = step;
   latest_at_ = now;
   if (!step.has_ended) return;
-  const double pause = pause_before(step, now - std::exchange(last_step_ended_, now));
+  const Duration whole = now - std::exchange(last_step_ended_, now);
+  const double pause = pause_before(step, whole);
+  const uint32_t size_before = std::exchange(last_step_size_, step.work.micro_batches);
   if (step.is_untypical || !open_since_) {
     open_ = {};
     open_steps_ = 0;
     open_since_ = now;
     return;
   }
-  // The last step of an epoch may be smaller than the others.
+  // The last step of an epoch may be smaller than the others. A round of local steps stays whole.
+  if (step.work.kind == StepWork::Kind::exact && step.work.micro_batches < size_before) {
+    open_since_ = *open_since_ + whole;
+    return;
+  }
   if (step.work.micro_batches >= open_.work.micro_batches) open_.work = step.work;
   open_steps_ += step.fraction;
   open_since_ = *open_since_ + seconds(pause);

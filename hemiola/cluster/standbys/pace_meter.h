@@ -57,6 +57,7 @@ class PaceMeter {
   double open_steps_ = 0;  // with StepSample::fraction
   std::optional<Instant> open_since_;
   Instant last_step_ended_;
+  uint32_t last_step_size_ = 0;        // in micro-batches
   double shortest_update_ = INFINITY;  // of any node
   double last_overdue_step_ = 0;       // the previous step, if it was overdue
 };

@@ -34,10 +34,11 @@ bool is_new_problem(const Verdict& verdict, const Verdict& earlier) {
          (verdict.outcome != earlier.outcome || earlier.cause == Verdict::Cause::none);
 }
 
-double share_of(const Machine& machine, const StepWork& work) {
-  double share = 0;
-  for (const NodeSpeed& node : machine.speeds) share += node.micro_batches / work.micro_batches;
-  return share;
+double share_of(const Machine& machine, const Pace& pace) {
+  double own = 0, all = 0;
+  for (const NodeSpeed& node : machine.speeds) own += node.micro_batches;
+  for (const NodeSpeed& node : pace.nodes) all += node.micro_batches;
+  return all > 0 ? own / all : 0;
 }
 
 void note_missed_time(Machine& machine, const Verdict& verdict, Duration passed) {
@@ -325,7 +326,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
     standing.machine = record.machine.name;
     standing.id = ids[m];
     standing.bytes_per_second = record.last_bandwidth;
-    if (pace) standing.share = outcome == Outcome::waits ? 0 : share_of(record.machine, pace->work);
+    if (pace) standing.share = outcome == Outcome::waits ? 0 : share_of(record.machine, *pace);
     changes.standings.push_back(standing);
     standing.is_news = false;
   }
