@@ -161,6 +161,8 @@ constexpr StateMachineId machine_of(Kind kind) {
   return static_cast<StateMachineId>(static_cast<uint16_t>(kind) >> 8);
 }
 
+constexpr bool is_probe(Kind kind) { return kind == Kind::probe || kind == Kind::probe_echo; }
+
 // Whether the body may refer to memory that its sender changes once the message has been answered,
 // or once its generation has ended.
 constexpr bool borrows_body(Kind kind) { return kind == Kind::partial_sum; }

@@ -21,7 +21,7 @@ namespace hemiola::net {
 
 constexpr bool is_bulk(Kind kind) {
   return machine_of(kind) == StateMachineId::steps || machine_of(kind) == StateMachineId::files ||
-         kind == Kind::probe || kind == Kind::probe_echo;
+         is_probe(kind);
 }
 
 // A message that has not been framed yet.

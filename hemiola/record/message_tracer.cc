@@ -46,8 +46,10 @@ void MessageTracer::before_event(const Event& event, Instant now) {
 void MessageTracer::on_message(const Envelope& message, Instant now) {
   IncomingLink& link = links_[message.from];
   const size_t size = kFrameHeaderBytes + message.body.size();
-  link.bytes += size;
-  ++link.messages;
+  if (!is_probe(message.kind)) {
+    link.bytes += size;
+    ++link.messages;
+  }
   const MessageTrace& trace = message.trace;
   if (trace.sent_us == 0 || !clock_.is_set()) return;
   // This is negative if the error of the clocks exceeds the true time.
@@ -81,6 +83,7 @@ void MessageTracer::after_event(std::span<Outbox::Send> sends, std::span<Call* c
   }
   for (Outbox::Send& send : sends) {
     send.trace = trace;
+    if (is_probe(send.kind)) continue;
     sent_.bytes_sent += static_cast<double>(kFrameHeaderBytes + send.body.size());
     ++sent_.messages_sent;
   }

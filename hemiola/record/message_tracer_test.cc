@@ -16,15 +16,16 @@ struct TracedNode {
   Event handle(const Event& event, int64_t ms, size_t bytes = 0) {
     now = local(ms);
     tracer.before_event(event, now);
-    Outbox::Send send{.body = MutableBytes(bytes).freeze()};
+    Outbox::Send send{.kind = kind, .body = MutableBytes(bytes).freeze()};
     Call* const completed = &call;
     tracer.after_event({&send, 1}, {&completed, 1});
-    return MessageArrived{{.from = id, .body = send.body, .trace = send.trace}};
+    return MessageArrived{{.from = id, .kind = kind, .body = send.body, .trace = send.trace}};
   }
   Event post(int64_t ms, size_t bytes = 0) { return handle(CallPosted{&call}, ms, bytes); }
 
   const NodeId id;
   const int64_t ahead_ms;
+  Kind kind = Kind::heartbeat;  // of its messages
   SharedClock clock;
   Instant now;
   MessageTracer tracer{id, clock, [this] { return now; }};
@@ -59,6 +60,18 @@ TEST(MessageTracer, The_rate_of_a_link_leaves_out_latency_and_queueing) {
   const Peer& link = process.peers.at(1);
   EXPECT_NEAR(link.latency, 0.02, 1e-9);
   EXPECT_NEAR(link.transfer_bytes / link.transfer_seconds, 1e6, 1);
+}
+
+TEST(MessageTracer, Probes_of_a_link_do_not_count_as_the_traffic_of_training) {
+  TracedNode sender(1, 0), receiver(0, 0);
+  for (const Kind kind : {Kind::probe, Kind::probe_echo, Kind::heartbeat}) {
+    sender.kind = kind;
+    receiver.handle(sender.post(1, 1000 - kFrameHeaderBytes), 2);
+  }
+  ProcessRecord process;
+  receiver.tracer.describe_links(process);
+  EXPECT_EQ(process.peers.at(1).bytes_received, 1000);
+  EXPECT_EQ(sender.tracer.take_sent().bytes_sent, 1000);
 }
 
 TEST(SharedClock, A_slow_exchange_does_not_replace_a_fast_one) {
