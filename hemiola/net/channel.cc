@@ -5,7 +5,8 @@
 namespace hemiola::net {
 namespace {
 
-constexpr size_t kMaxChannelMessageBytes = 16 << 20;
+// A manifest is one message, with the program's state up to twice in hexadecimal.
+constexpr size_t kMaxChannelMessageBytes = size_t{2} << 30;
 constexpr int kChannelUnsentBytes = 64 << 10;
 
 }  // namespace

@@ -33,9 +33,17 @@ void Variables::add(const std::string& name, Variable variable) {
 }
 
 SavedVariables Variables::save() const {
+  constexpr size_t kMaxStateBytes = 256 << 20;  // it travels in single messages
   SavedVariables saved;
+  size_t bytes = 0;
   for (const auto& [name, variable] : variables_) {
     saved[name] = std::make_shared<const std::string>(variable.save());
+    if ((bytes += saved[name]->size()) > kMaxStateBytes) {
+      throw Error(fmt::format(
+          "with `{}` the encoded state has {} MB, but the limit is 256 MB; keep large arrays in a "
+          "table, or with PyTorch pass them to join() in `state`",
+          name, bytes >> 20));
+    }
   }
   return saved;
 }
