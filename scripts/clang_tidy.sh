@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs the checks of .clang-tidy. A file takes ten seconds or more, so by default only changed ones
-# are checked.
+# Runs the checks of .clang-tidy. A file takes ten seconds or more, so those of one folder are
+# checked together, and by default only changed ones.
 #
 #   scripts/clang_tidy.sh           the files that differ from where this branch has left main
 #   scripts/clang_tidy.sh --all     all files of the engine and the applications
@@ -25,14 +25,28 @@ case "${1:-}" in
   "" | --all)
     [ $# = 1 ] || base="$(git merge-base "${TIDY_BASE:-main}" HEAD)"
     files="$(candidates "$@" | grep -E '^(apps|hemiola|include)/.*\.(cc|h)$' |
-      grep -vE '_test\.cc$|simd[a-z_]*\.(cc|h)$' || true)"
+      grep -vE '_test\.cc$|simd[a-z_]*\.(cc|h)$|vec_pack\.h$' || true)"
     ;;
   *) files="$*" ;;
 esac
 
-# The build's compile_commands.json is of no use here, because it lists joined sources and GCC's
-# precompiled headers. Compiler warnings are left to the build.
+units="$(mktemp -d)"
+trap 'rm -r "$units"' EXIT
+for file in $files; do
+  # The check of using-declarations sees only the main file.
+  if grep -qE '^ *using [A-Za-z_:]+::[A-Za-z_]+(, .*)?;' "$file"; then
+    echo "$file"
+  else
+    unit="$units/$(dirname "$file" | tr / _).cc"
+    [ -e "$unit" ] || echo "$unit"
+    echo "#include \"$file\"" >>"$unit"
+  fi
+done >"$units/list"
+
+# The build's compile_commands.json is of no use here, because it has GCC's precompiled headers.
+# Compiler warnings are left to the build.
 # clang-tidy 14, which would match our clang-format, cannot parse all of the code.
 # shellcheck disable=SC2016
-echo "$files" | xargs -r -n 1 -P "$(nproc)" sh -c 'clang-tidy-19 --quiet "$1" -- -xc++ -std=c++20 \
-  -w -fno-caret-diagnostics -Iinclude -I. -Iapps -DHEMIOLA_VERSION=\"0\"' sh
+xargs -r -n 1 -P "$(nproc)" sh -c 'clang-tidy-19 --quiet --config-file=.clang-tidy \
+  --header-filter="^(\./)?(apps|hemiola|include)/" "$1" -- -xc++ -std=c++20 \
+  -w -fno-caret-diagnostics -Iinclude -I. -Iapps -DHEMIOLA_VERSION=\"0\"' sh <"$units/list"

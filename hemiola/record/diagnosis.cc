@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <set>
+#include <span>
 
 #include "hemiola/record/node_totals.h"
 #include "hemiola/unstable/core/text/human.h"
