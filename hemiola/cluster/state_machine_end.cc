@@ -10,7 +10,9 @@ namespace hemiola {
 
 void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out) {
   if (phase_ == Phase::over) return;
-  if (coordinates() && failed.what == Failed::What::node_only && others_can_continue()) {
+  // A leader can only differ from its checkpoint, from which other machines can continue.
+  if (coordinates() && failed.what == Failed::What::node_only &&
+      (others_can_continue() || failed.code == ErrorCode::differs)) {
     return end_with(outcome_of(failed, true), out);
   }
   if (coordinates()) return coordinator_->on_failed(failed, options_.self, now, out);

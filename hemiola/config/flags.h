@@ -33,6 +33,8 @@ struct Flags {
   uint32_t next_checkpoint = 1;
   // If the launcher has restarted the job: the time from the last attempt's end to this process.
   double paused_seconds = 0;
+  // An earlier attempt of this launcher has written `resume`, so nobody means to change the job.
+  bool resumes_own_checkpoint = false;
 
   // What to print, as in the struct Output (hemiola/events.h).
   bool json = false;

@@ -65,7 +65,7 @@ Bytes encode(const StartupMessage& startup) {
   w.put_text(encode_run_identity(f)).put(f.next_checkpoint);
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
   w.put_text(f.events_file);
-  w.put(f.faults).put(f.paused_seconds);
+  w.put(f.faults).put(f.paused_seconds).put(f.resumes_own_checkpoint);
   const NodePlace& p = startup.place;
   w.put(p.self).put_text(p.listen).put_text(p.address).put_text(p.rendezvous).put_text(p.secret);
   w.put_text(p.agent)
@@ -101,6 +101,7 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   f.events_file = r.get_text();
   f.faults = r.get<Faults>();
   f.paused_seconds = r.get<double>();
+  f.resumes_own_checkpoint = r.get<bool>();
   startup.place.self = r.get<NodeId>();
   startup.place.listen = r.get_text();
   startup.place.address = r.get_text();

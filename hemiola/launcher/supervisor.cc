@@ -286,12 +286,13 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
                  const FindCheckpoint& newest) {
   const std::string folder = checkpoint_folder(config, flags);
   uint32_t unseen = next_sequence(folder);
-  const auto takes_newer_checkpoint = [&] {
+  const auto takes_newer_checkpoint = [&](bool is_own) {
     if (!has_checkpoint_since(folder, unseen)) return false;
     try {
       const ResumeFlags found = newest();
       if (found.number < unseen) return false;
       flags.resume = found;
+      flags.resumes_own_checkpoint = is_own;
       unseen = found.number + 1;
       return true;
     } catch (const Error&) {
@@ -302,7 +303,7 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
     while (!job.fleet.is_ready()) {
       if (job.wait()) return kStoppedEarlyStatus;
     }
-    if (takes_newer_checkpoint() || is_restart ||  // a machine may have brought one
+    if (takes_newer_checkpoint(is_restart) || is_restart ||  // a machine may have brought one
         (!flags.resume && job.fleet.has_lost_earlier_nodes())) {
       print_notice(flags.resume ? "the job resumes from " + flags.resume.path
                                 : "the job starts from the beginning: there is no checkpoint yet");
@@ -310,7 +311,7 @@ int run_attempts(const EngineConfig& config, Flags flags, SupervisedJob& job,
     using enum JobPolicy::Result::Restart;
     Supervisor supervisor(config, flags, job);
     const JobPolicy::Result result = supervisor.run();
-    const bool has_advanced = result.restart != no && takes_newer_checkpoint();
+    const bool has_advanced = result.restart != no && takes_newer_checkpoint(true);
     if (result.restart == no ||
         (result.restart == only_from_checkpoint && flags.resume.number == 0)) {
       for (const RunFailed& failure : result.failures) job.listener(failure);

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import hemiola
 import numpy as np
+from hemiola._runtime.fingerprints import Fingerprint
 
 STEPS, MICRO_BATCHES = 2, 6
 IDS = np.random.default_rng(0).integers(50, size=120)
@@ -50,6 +51,9 @@ def exact_steps():
     while Path("preparing").exists():
         work()
     weights = np.arange(1000, dtype=np.float32)
+    run._require_same([Fingerprint("example", "example 0", Path("other_data").exists())])
+    if Path(sys.argv[2], "large_state").exists():
+        run.state("best", {"weights": np.ones(2_000_000, np.float32)})
 
     def load(view):
         work()

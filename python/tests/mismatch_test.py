@@ -151,6 +151,21 @@ def test_a_replacement_with_an_edited_module_is_not_started_again():
     assert job.wait() == 0 and summary()["survived"]["nodes_joined"] == 0
 
 
+def test_a_restart_of_all_nodes_does_not_continue_with_an_edited_module():
+    write_script("FACTOR = 1", "local.py")
+    job = Job(write_script("""
+        import glob, os, hemiola, local
+        run = hemiola.join()
+        for epoch in run.epochs():
+            if run.sum(len(glob.glob("run/checkpoints/*/manifest.json"))):
+                if local.FACTOR != 1:
+                    break
+                run.once(lambda: open("local.py", "w").write("FACTOR = 1000"))
+                os.kill(os.getpid(), 9)
+    """), nodes=2, options=["--out=run", "checkpoint.every=1 epochs"])
+    assert job.wait() == 1 and "the module local (local.py)" in job.output
+
+
 @pytest.mark.parametrize("late", [[], ["late_loader"], ["loader_in_epoch"]])
 def test_a_resume_may_edit_the_script_but_warns_of_other_examples(late):
     shutil.copy(PROGRAM, "train.py")

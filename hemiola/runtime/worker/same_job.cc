@@ -73,8 +73,9 @@ void SameJob::start() {
 void SameJob::compare_with_leader(const Fingerprints& own) {
   const auto work = [&](WorkerGeneration& generation) {
     const auto numbers = generation.is_leader() ? as_numbers(own) : std::vector<double>();
-    const std::string why = difference(
-        generation, own, as_fingerprints(generation.all_gather({numbers.begin(), numbers.end()})));
+    const auto leaders = as_fingerprints(generation.all_gather({numbers.begin(), numbers.end()}));
+    const std::string why =
+        difference(generation, own, leaders, generation.node.leader.description());
     if (!generation.any(!why.empty())) return;
     const bool is_newcomer = generation.node.joined_running_job && !has_compared_;
     const bool leader_wins = has_majority(generation, why.empty(), is_newcomer);
@@ -103,24 +104,24 @@ void SameJob::warn_of_change(const Fingerprint& own) {
 
 void SameJob::compare_with_target(const Fingerprints& own) {
   Fingerprints earlier = as_fingerprints(position_.replace(kRequireSame, as_numbers(own)));
-  if (position_.joins()) {
+  if (position_.joins() || setup_.flags.resumes_own_checkpoint) {
     return slot_.until_done([&](WorkerGeneration& generation) {
-      const std::string why = difference(generation, own, earlier);
+      const std::string why =
+          difference(generation, own, earlier,
+                     position_.joins() ? generation.node.leader.description() : "the job so far");
       if (!why.empty()) generation.fail(Error(why, ErrorCode::differs));
     });
   }
-  // The user may have edited the program for a resume, but does not expect a restart.
-  if (setup_.flags.paused_seconds == 0)
-    std::erase_if(earlier, [](const auto& one) { return one.kind == Fingerprint::Kind::code; });
+  // The user may have edited the program for a resume.
+  std::erase_if(earlier, [](const auto& one) { return one.kind == Fingerprint::Kind::code; });
   if (const Fingerprint* other = first_difference(own, earlier)) warn_of_change(*other);
 }
 
 std::string SameJob::difference(const WorkerGeneration& generation, const Fingerprints& own,
-                                const Fingerprints& leaders) {
-  const Fingerprint* other = first_difference(own, leaders);
+                                const Fingerprints& reference, const std::string& whose) {
+  const Fingerprint* other = first_difference(own, reference);
   if (!other) return "";
-  const std::string text = difference_text(*other, generation.node.self.description(),
-                                           generation.node.leader.description());
+  const std::string text = difference_text(*other, generation.node.self.description(), whose);
   if (!setup_.engine().cluster.warns_of_mismatch) return text + kHowToTolerate;
   if (!std::exchange(has_warned_, true)) setup_.events->log(Level::warning, text);
   return "";

@@ -3,7 +3,8 @@
 // differs from the leader there is left out if it is new or outvoted, and otherwise the job fails.
 //
 // The job's fingerprints are kept like the results of sums, so a process on its way can compare
-// them too. One that joins must have the same. One that resumes only warns, and replaces them.
+// them too. One that joins, or that the launcher restarts, must have the same. One that a user
+// resumes only warns, and replaces them.
 #pragma once
 
 #include "hemiola/core/fingerprints.h"
@@ -33,7 +34,7 @@ class SameJob {
   void warn_of_change(const Fingerprint& own);
   // Empty if there is none, or if it only causes a warning.
   std::string difference(const WorkerGeneration& generation, const Fingerprints& own,
-                         const Fingerprints& leaders);
+                         const Fingerprints& reference, const std::string& whose);
 
   const NodeSetup& setup_;
   Declarations& declared_;
