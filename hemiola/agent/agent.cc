@@ -34,6 +34,8 @@ constexpr int kAgentIntervalMs = 100;
 constexpr Duration kLeadersHeadStart = seconds(30);
 constexpr Duration kLateCheckpoint = seconds(60), kWarningInterval = seconds(600);
 constexpr Duration kShortOutage = seconds(10);
+// For how long a machine that leaves hopes for a lost launcher to return and take its checkpoint.
+constexpr Duration kLastUploadWait = seconds(30);
 constexpr size_t kMaxUnsentPrints = 1000;
 
 class Agent {
@@ -396,6 +398,7 @@ class Agent {
       return;
     const bool keeps_results =
         workspace_ && !workspace_->is_shared() && has_checkpoint(workspace_->path());
+    if (is_leaving_ && keeps_results && now_ - detached_at_ < kLastUploadWait) return;
     std::string advice;
     if (options_.scheduler_job && workspace_) {
       advice = "; to continue the run, start all tasks again with --resume auto";

@@ -171,11 +171,7 @@ JobStatus Fleet::status() const {
                    .state = state,
                    .checkpoint_age = results_.age_of_checkpoint(),
                    .machines = roster_.overview()};
-  const auto is_heard = [](const MachineStatus& machine) {
-    return !machine.nodes.empty() && machine.state != MachineState::silent;
-  };
-  if (status.state == "training" && std::ranges::none_of(status.machines, is_heard))
-    status.state = "out of contact";
+  if (status.state == "training" && !roster_.hears_most_members()) status.state = "out of contact";
   if (progress_) status.add(*progress_);
   return status;
 }
@@ -301,7 +297,11 @@ void Fleet::end(JobPolicy::Result& result) {
     result.restart = JobPolicy::Result::Restart::yes;
     return;
   }
-  if (is_open_to_machines() && (roster_.refuse_broken_machines() || lacks_machines))
+  const bool differs_from_checkpoint =
+      roster_.common_startup().flags.resumes_own_checkpoint &&
+      std::ranges::count(result.failures, ErrorCode::differs, &RunFailed::code) > 0;
+  if (is_open_to_machines() &&
+      (roster_.refuse_broken_machines() || lacks_machines || differs_from_checkpoint))
     result.restart = JobPolicy::Result::Restart::yes;
 }
 
@@ -356,6 +356,9 @@ void Fleet::wait(std::vector<pollfd> fds) {
 void Fleet::send_dismissals() {
   for (const Status& status : roster_.take_faulty()) {
     if (files_) files_->add_faulty(lasting_name_of(status));
+    if (const std::string kept = results_.keep_oldest_checkpoint(); !kept.empty())
+      notice(fmt::format("in case {} has harmed the model, the oldest checkpoint stays in {}",
+                         status.name, kept));
   }
   for (const auto& [machine, dismissal] : roster_.take_dismissals()) {
     Connection* connection = connection_of(machine);

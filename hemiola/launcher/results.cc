@@ -114,6 +114,23 @@ std::optional<Manifest> Results::newest_checkpoint() const {
 
 uint32_t Results::next_checkpoint() const { return next_sequence(checkpoints_); }
 
+std::string Results::keep_oldest_checkpoint() const {
+  namespace fs = std::filesystem;
+  const auto places = checkpoints_in(checkpoints_);
+  const auto oldest = std::ranges::find_if(places, [this](const CheckpointPlace& place) {
+    return !damaged_.has(place.sequence) && has_manifest(place.path);
+  });
+  const std::string folder = checkpoints_ + "/before-fault";
+  std::error_code error;
+  if (oldest == places.end() || !fs::create_directory(folder, error)) return "";
+  const std::string kept = folder + "/" + checkpoint_name(oldest->sequence);
+  fs::copy(oldest->path, kept, fs::copy_options::recursive | fs::copy_options::create_hard_links,
+           error);
+  if (!error) return kept;
+  fs::remove_all(folder, error);
+  return "";
+}
+
 std::optional<double> Results::age_of_checkpoint() const {
   using Clock = std::filesystem::file_time_type::clock;
   for (auto places = checkpoints_in(checkpoints_); !places.empty(); places.pop_back()) {

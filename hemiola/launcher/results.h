@@ -29,6 +29,9 @@ class Results {
   IncomingFiles::Place place_for(const Offer& offer, Role sender) const;
   uint32_t next_checkpoint() const;
   std::optional<double> age_of_checkpoint() const;  // of the newest, in seconds
+  // Exempts it from rotation, and returns its new path. Returns "" if there is none, or if one has
+  // been kept already.
+  std::string keep_oldest_checkpoint() const;
   void add_machine(const Status& status) {
     folders_.insert({status.working_directory, status.home});
   }

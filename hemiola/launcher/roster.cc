@@ -666,6 +666,15 @@ bool Roster::is_collecting() const {
   });
 }
 
+bool Roster::hears_most_members() const {
+  const auto heard = std::ranges::count_if(membership_.members, [&](const Member& member) {
+    const auto found = processes_.find(member.node.value);
+    return found != processes_.end() &&
+           describe(machines_.at(found->second.machine)).state != MachineState::silent;
+  });
+  return 2 * heard > std::ssize(membership_.members);
+}
+
 bool Roster::has_lost_member() const {
   return std::ranges::any_of(membership_.members,
                              [&](const Member& m) { return !places_.contains(m.node.value); });

@@ -106,6 +106,7 @@ class Roster {
   bool is_collecting() const;
   // Whether the leader's machine has reported its end, and its files have arrived.
   bool has_results() const { return has_results_; }
+  bool hears_most_members() const;
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;
   // Likewise for the first processes, if they have not come as far as a membership.

@@ -383,6 +383,41 @@ def test_a_job_of_one_node_waits_for_a_new_machine_when_its_own_leaves(network, 
     assert has_lost_no_epoch(a, b)
 
 
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_machine_with_other_data_cannot_take_over_after_a_restart(network, fleet, nodes):
+    a, stale, b = map(network.public, ["a", "stale", "b"])
+    (stale.disk / "other_data").touch()
+    fleet.listen()
+    (first := fleet.add(a)).terminate()
+    assert exit_codes(first) == [STOPPED]
+    second = fleet.join(stale, "-n", str(nodes))
+    fleet.wait_until(lambda: second.poll() is not None or notes("epochs-stale"))
+    assert second.poll() == 1 and "on stale differs" in log_of(fleet.home)
+    fleet.finish(fleet.add(b))
+    assert has_lost_no_epoch(a, b)
+
+
+def test_a_checkpoint_with_a_large_state_travels_to_the_launcher_and_back(network, fleet):
+    Path("large_state").touch()
+    fleet.listen()
+    (first := fleet.add(a := network.public("a"))).terminate()
+    assert exit_codes(first) == [STOPPED]
+    fleet.finish(fleet.add(b := network.public("b")))
+    assert has_lost_no_epoch(a, b)
+
+
+def test_a_preempted_machine_waits_a_moment_for_the_launcher_to_take_its_checkpoint(network, fleet):
+    fleet.listen()
+    first = fleet.add(a := network.public("a"))
+    fleet.kill_launcher()
+    first.terminate()
+    wait_until(lambda: not a.processes("python"))
+    fleet.listen("--resume")
+    assert exit_codes(first) == [STOPPED]
+    fleet.finish(fleet.add(b := network.public("b")))
+    assert has_lost_no_epoch(a, b)
+
+
 def test_all_machines_vanish_and_a_new_one_continues(network, fleet):
     a, b, c = map(network.public, "abc")
     fleet.listen("checkpoint.every=2 epochs", IMPATIENT)
@@ -762,6 +797,25 @@ def test_a_machine_that_computes_wrongly_is_named_and_stays_out(network, fleet):
     fleet.finish(of_good, of_twin, again)
     [verdict] = json.loads((fleet.run / "summary.json").read_text())["faulty"]
     assert verdict["machine"] == "bad"
+
+
+def test_a_checkpoint_from_before_a_fault_outlasts_the_later_ones(network, fleet):
+    fleet.listen("checkpoint.every=2 epochs")
+    good, bad = network.public("good"), network.public("bad")
+    of_good, of_bad = fleet.add(good), fleet.add(bad)
+    fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
+    (bad.disk / "fault").write_text("nan")
+    assert exit_codes(of_bad) == [1]
+    [kept] = (fleet.run / "checkpoints/before-fault").iterdir()
+    fleet.wait_until(lambda: not (fleet.run / "checkpoints" / kept.name).exists())
+    fleet.finish(of_good)
+    Path("finish").unlink()
+    Path("epochs-good").unlink()
+    shutil.rmtree("solo")
+    shutil.move(fleet.run, fleet.home.disk / "spoilt")
+    fleet.listen("--resume=spoilt/checkpoints/before-fault")
+    fleet.finish(fleet.add(good))
+    assert int(notes("epochs-good")[0]) > 1
 
 
 def test_a_newcomer_that_disagrees_with_the_only_member_is_refused_until_it_agrees(network, fleet):

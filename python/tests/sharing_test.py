@@ -129,6 +129,17 @@ def test_a_machine_behind_nat_needs_only_an_empty_folder(network, environment, m
     fleet.finish(agent)
 
 
+def test_a_job_that_has_lost_most_of_its_machines_is_not_shown_as_training(network):
+    fleet = Fleet(network.public("launcher"))
+    fleet.listen()
+    a, b, c = map(network.public, "abc")
+    for machine in a, b, c:
+        fleet.add(machine)
+    b.vanish()
+    c.vanish()
+    fleet.wait_until(lambda: "out of contact" in ask(fleet, "status", "run").stdout)
+
+
 def test_the_status_follows_a_join_a_loss_and_a_leave_and_the_logs_are_kept(network):
     fleet = Fleet(network.public("launcher"))
     a, b, c = map(network.public, "abc")
