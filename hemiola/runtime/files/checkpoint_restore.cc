@@ -146,7 +146,7 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
   const bool is_saved_model = manifest.sequence == 0;  // it does not record the number of nodes
   std::string note = is_saved_model || manifest.nodes == nodes
                          ? ""
-                         : counted(manifest.nodes, "node") + " wrote it, " +
+                         : counted(manifest.nodes, "node") + " wrote the checkpoint, " +
                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
   if (!manifest.program_file.name.empty() && !same_setting(manifest, config, "sync.compress")) {
     note += fmt::format(

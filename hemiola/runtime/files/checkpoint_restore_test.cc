@@ -217,7 +217,7 @@ TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
   EXPECT_EQ(resume_plan(saved_model, settings_of({.settings = {"cluster.nodes=3"}}).config()).text,
             "");
   EXPECT_EQ(plan({"cluster.nodes=4"}, {"cluster.nodes=3"}).text,
-            "4 nodes wrote it, 3 nodes read it");
+            "4 nodes wrote the checkpoint, 3 nodes read it");
   EXPECT_EQ(plan({allreduce, "cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).scope,
             RestoreScope::all);
   const ResumePlan fewer = plan({allreduce, "cluster.nodes=4"}, {allreduce, "cluster.nodes=3"});
