@@ -373,7 +373,7 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
   Connection& connection = *peer.connection;
   if (connection.failed) return;
   connection.link->add(kind, generation, body, stream, trace);
-  stats_.bytes_sent += kFrameHeaderBytes + body.size();
+  if (!is_probe(kind)) stats_.bytes_sent += kFrameHeaderBytes + body.size();
   ++stats_.messages_sent;
   update_backlog(connection);
   if (!connection.dirty) {
@@ -478,7 +478,7 @@ void Links::stand_in_for_heartbeat(Connection& connection, Instant now) {
 }
 
 void Links::on_message(Connection& connection, Envelope&& envelope) {
-  stats_.bytes_received += kFrameHeaderBytes + envelope.body.size();
+  if (!is_probe(envelope.kind)) stats_.bytes_received += kFrameHeaderBytes + envelope.body.size();
   ++stats_.messages_received;
   if (machine_of(envelope.kind) != StateMachineId::link) return sink_.message(std::move(envelope));
   if (envelope.kind != Kind::goodbye) return;

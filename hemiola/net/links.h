@@ -51,7 +51,7 @@ class LinkSink {
 };
 
 struct LinkStats {
-  uint64_t bytes_sent = 0;  // including the header of each message
+  uint64_t bytes_sent = 0;  // with the header of each message, and without probes
   uint64_t messages_sent = 0;
   uint64_t bytes_received = 0;
   uint64_t messages_received = 0;
