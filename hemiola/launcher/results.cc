@@ -122,12 +122,16 @@ std::string Results::keep_oldest_checkpoint() const {
   });
   const std::string folder = checkpoints_ + "/before-fault";
   std::error_code error;
-  if (oldest == places.end() || !fs::create_directory(folder, error)) return "";
-  const std::string kept = folder + "/" + checkpoint_name(oldest->sequence);
-  fs::copy(oldest->path, kept, fs::copy_options::recursive | fs::copy_options::create_hard_links,
-           error);
-  if (!error) return kept;
-  fs::remove_all(folder, error);
+  if (oldest == places.end() || fs::exists(folder, error)) return "";
+  const std::string partial = folder + ".partial", name = "/" + checkpoint_name(oldest->sequence);
+  fs::remove_all(partial, error);  // of a launcher that was killed here
+  if (fs::create_directory(partial, error)) {
+    fs::copy(oldest->path, partial + name,
+             fs::copy_options::recursive | fs::copy_options::create_hard_links, error);
+  }
+  if (!error) fs::rename(partial, folder, error);
+  if (!error) return folder + name;
+  fs::remove_all(partial, error);
   return "";
 }
 
