@@ -137,7 +137,7 @@ MachineStatus Roster::describe(const Machine& machine) const {
     status.reason = "it is sending files to the launcher";
   if (!machine.is_admitted) set(starting, "its links are being tested");
   if (machine.status.is_leaving) set(leaving, "");
-  if (machine.peer.channel == 0 || now_ - machine.last_heard > kOutage)
+  if (is_silent(machine))
     set(silent, fmt::format("for {:.0f} s", (now_ - machine.last_heard).seconds()));
   return status;
 }
@@ -160,6 +160,10 @@ const ProcessState* Roster::leading_process() const {
 
 bool Roster::is_heard(const Machine& machine) const {
   return machine.peer.channel != 0 && now_ - machine.last_heard < kSuspension;
+}
+
+bool Roster::is_silent(const Machine& machine) const {
+  return machine.peer.channel == 0 || now_ - machine.last_heard > kOutage;
 }
 
 bool Roster::is_member(const Process& p) const {
@@ -669,8 +673,7 @@ bool Roster::is_collecting() const {
 bool Roster::hears_most_members() const {
   const auto heard = std::ranges::count_if(membership_.members, [&](const Member& member) {
     const auto found = processes_.find(member.node.value);
-    return found != processes_.end() &&
-           describe(machines_.at(found->second.machine)).state != MachineState::silent;
+    return found != processes_.end() && !is_silent(machines_.at(found->second.machine));
   });
   return 2 * heard > std::ssize(membership_.members);
 }

@@ -144,6 +144,7 @@ class Roster {
   void give_label(Machine& machine);
   MachineStatus describe(const Machine& machine) const;
   bool is_heard(const Machine& machine) const;
+  bool is_silent(const Machine& machine) const;
   std::vector<const Machine*> usable_machines() const;
   uint32_t nodes_on(MachineId machine) const;
   bool is_member(const Process& process) const;
