@@ -171,7 +171,8 @@ def run_on_job(hemiola, command, *args):
 def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
     run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", "--max-nodes=6", *scheme,
                         "sync.copies=1", EVENTS)
-    fault_free = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", *scheme,
+    # As many nodes as the run has for most of its epochs: an average of more moves less per epoch.
+    fault_free = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=6", *scheme,
                                "--out", "fault_free")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
