@@ -33,9 +33,10 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
       if (process.error == ErrorCode::state_lost || (process.error && process.seen.has_model))
         errors.insert(*process.error);
     }
-    if (errors.erase(ErrorCode::state_lost)) errors.erase(ErrorCode::job_failed);
-    // A node may be removed by the proposal of one that has been killed since.
-    if (tally.kills > before.kills) errors.erase(ErrorCode::removed);
+    const bool rows_are_lost = errors.erase(ErrorCode::state_lost) > 0;
+    if (rows_are_lost) errors.erase(ErrorCode::job_failed);
+    // Those that removed a node may have missed its rows, or have been killed since.
+    if (rows_are_lost || tally.kills > before.kills) errors.erase(ErrorCode::removed);
     EXPECT_EQ(errors, std::set<ErrorCode>()) << replay_hint;
   }
   std::printf(
