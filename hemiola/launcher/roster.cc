@@ -595,7 +595,7 @@ void Roster::forget(uint32_t node) {
 void Roster::count_fault(const Process& p) {
   if (p.state.is_excluded()) return set_aside(p, p.state.end_message());
   const Slot slot = places_.at(p.state.node);
-  std::string way = p.state.end_summary() + p.state.report.outcome.value_or(NodeOutcome{}).reason;
+  std::string way = p.state.report.outcome ? p.state.report.outcome->reason : p.state.end_summary();
   std::erase_if(way, [](char c) { return c >= '0' && c <= '9'; });  // nodes, steps and sizes
   Faults& faults = faults_[slot];
   const bool was_useful = p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime;

@@ -486,6 +486,30 @@ TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_
   }
 }
 
+TEST(Roster, Failures_with_one_reason_count_alike_even_if_a_process_is_slow_to_exit) {
+  Status good{.machine = 1, .probes = {{2, true}}}, small{.machine = 2};
+  Roster roster({}, kSilenceLimit, {});
+  const auto report = [&](const Status& status) {
+    roster.on_status(status, status.machine, {}, 0, {});
+  };
+  report(good), report(small);
+  roster.update({});
+  roster.begin(1, {}, 2);
+  roster.start({.place = {.instance = 1}});
+  good.processes = {{.instance = 1, .report = {.advanced = true}, .running = true}};
+  report(good);
+  const NodeOutcome threw{.status = kNodeOnlyFailureStatus, .reason = "out of memory"};
+  for (uint64_t instance = 2; instance <= 4; ++instance) {
+    ASSERT_TRUE(roster.has(2));
+    roster.start({.place = {.self = NodeId{1}, .instance = instance}});
+    small.processes = {{.instance = instance, .report = {.outcome = threw}}};
+    small.processes[0].killed_by_supervisor = instance == 3;
+    report(small);
+    roster.forget(1);
+  }
+  EXPECT_FALSE(roster.has(2));
+}
+
 TEST(Roster, A_job_that_is_stopped_while_its_starts_are_held_has_nothing_to_collect) {
   Roster roster({}, kSilenceLimit, {});
   roster.on_status({.machine = 1}, 1, {}, 0, {});
