@@ -142,21 +142,10 @@ void copy_rows(const RowPair* rows, size_t count, size_t dim) {
   }
 }
 
-struct AddToSum {
-  RowPair row;
-
-  template <size_t W>
-  HEMIOLA_INLINE void run(size_t i) {
-    HEMIOLA_LOAD(W, sum, row.to + i);
-    HEMIOLA_LOAD(W, x, row.from + i);
-    HEMIOLA_STORE(W, row.to + i, sum + x);
-  }
-};
-
 void sum_rows(float* const* sums, const unsigned* places, const float* rows, size_t count,
               size_t dim) {
   for (size_t i = 0; i < count; ++i) {
-    AddToSum part{{sums[places[i]], rows + i * dim}};
+    AddPart part{sums[places[i]], rows + i * dim};
     sweep<kWidth>(dim, 0, part);
   }
 }

@@ -5,18 +5,6 @@
 namespace hemiola {
 namespace {
 
-struct Add {
-  float* to;
-  const float* from;
-
-  template <size_t W>
-  HEMIOLA_INLINE void run(size_t i) {
-    HEMIOLA_LOAD(W, x, from + i);
-    HEMIOLA_LOAD(W, y, to + i);
-    HEMIOLA_STORE(W, to + i, y + x);
-  }
-};
-
 struct Subtract {
   float* to;
   const float* from;
@@ -118,7 +106,7 @@ void copy(float* to, const float* from, size_t n) {
 }
 
 void add(float* to, const float* from, size_t n) {
-  Add part{to, from};
+  AddPart part{to, from};
   sweep<kWidth>(n, 0, part);
 }
 

@@ -67,7 +67,7 @@ HEMIOLA_INLINE void sweep(size_t n, size_t i, Part& part) {
   }
 }
 
-// A part for sweep() that copies an array.
+// Parts for sweep() that copy an array, or add it to another.
 struct CopyPart {
   float* to;
   const float* from;
@@ -76,6 +76,18 @@ struct CopyPart {
   HEMIOLA_INLINE void run(size_t i) {
     HEMIOLA_LOAD(W, x, from + i);
     HEMIOLA_STORE(W, to + i, x);
+  }
+};
+
+struct AddPart {
+  float* to;
+  const float* from;
+
+  template <size_t W>
+  HEMIOLA_INLINE void run(size_t i) {
+    HEMIOLA_LOAD(W, x, from + i);
+    HEMIOLA_LOAD(W, y, to + i);
+    HEMIOLA_STORE(W, to + i, y + x);
   }
 };
 
