@@ -455,14 +455,15 @@ TEST(Roster, A_retired_node_stays_out_under_the_next_launcher_and_in_the_next_at
   EXPECT_NE(roster->orders_for_node(1).request, 0);  // the first may not have arrived
 }
 
+void report(Roster& roster, const Status& status) {
+  roster.on_status(status, status.machine, {}, 0, {});
+}
+
 TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_them_either) {
   for (const bool is_heard : {false, true}) {
     Status small{.machine = 1, .probes = {{2, true}}}, big{.machine = 2, .slots = 2};
     Roster roster({}, kSilenceLimit, {});
-    const auto report = [&](const Status& status) {
-      roster.on_status(status, status.machine, {}, 0, {});
-    };
-    report(small), report(big);
+    report(roster, small), report(roster, big);
     roster.update({});
     roster.begin(1, {}, 3);
     Membership all{Generation{1}};
@@ -473,7 +474,7 @@ TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_
           .processes.push_back(
               {.instance = node + 1, .report = {.advanced = true}, .running = true});
     }
-    report(small), report(big);
+    report(roster, small), report(roster, big);
     roster.on_proposal({1, Generation{0}, all}, {});
     for (int second = 1; second <= 40; ++second) {
       const Instant now = Instant{} + seconds(second);
@@ -489,22 +490,19 @@ TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_
 TEST(Roster, Failures_with_one_reason_count_alike_even_if_a_process_is_slow_to_exit) {
   Status good{.machine = 1, .probes = {{2, true}}}, small{.machine = 2};
   Roster roster({}, kSilenceLimit, {});
-  const auto report = [&](const Status& status) {
-    roster.on_status(status, status.machine, {}, 0, {});
-  };
-  report(good), report(small);
+  report(roster, good), report(roster, small);
   roster.update({});
   roster.begin(1, {}, 2);
   roster.start({.place = {.instance = 1}});
   good.processes = {{.instance = 1, .report = {.advanced = true}, .running = true}};
-  report(good);
+  report(roster, good);
   const NodeOutcome threw{.status = kNodeOnlyFailureStatus, .reason = "out of memory"};
   for (uint64_t instance = 2; instance <= 4; ++instance) {
     ASSERT_TRUE(roster.has(2));
     roster.start({.place = {.self = NodeId{1}, .instance = instance}});
     small.processes = {{.instance = instance, .report = {.outcome = threw}}};
     small.processes[0].killed_by_supervisor = instance == 3;
-    report(small);
+    report(roster, small);
     roster.forget(1);
   }
   EXPECT_FALSE(roster.has(2));
