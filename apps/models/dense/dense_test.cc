@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/local_parameters.h"
 
@@ -251,15 +252,6 @@ TEST(Dense, The_facts_contain_the_image_shape_the_classes_and_the_normalisation)
   EXPECT_NEAR(facts.at("deviation_0"), 0.0632, 1e-4);
 }
 
-std::string thrown_message(auto&& run) {
-  try {
-    run();
-  } catch (const Error& error) {
-    return error.what();
-  }
-  return "nothing was thrown";
-}
-
 TEST(Dense, Divergence_is_reported_with_the_learning_rate) {
   const LabelledImages train = bar_images(500, 1);
   DenseOptions options;
@@ -268,7 +260,7 @@ TEST(Dense, Divergence_is_reported_with_the_learning_rate) {
   const DenseTask task(data_of(train, train), options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const std::string message = thrown_message([&] {
+  const std::string message = test::error_of([&] {
     for (uint32_t e = 0; e < 20; ++e) train_epoch(task, e, params);
   });
   EXPECT_NE(message.find("lower train.learning_rate (it is 1000000"), std::string::npos) << message;
@@ -289,7 +281,7 @@ TEST(Dense, The_merge_scheme_does_not_scale_up_a_learning_rate_that_is_already_h
 TEST(Dense, Invalid_data_and_settings_are_rejected_with_the_cause) {
   LabelledImages train = bar_images(10, 1);
   const auto make = [&](const DenseOptions& options) {
-    return thrown_message([&] { DenseTask(data_of(train, train), options); });
+    return test::error_of([&] { DenseTask(data_of(train, train), options); });
   };
   EXPECT_NE(make({.momentum = 1}).find("train.momentum"), std::string::npos);
   EXPECT_NE(make({.rate = -1}).find("train.learning_rate"), std::string::npos);

@@ -8,25 +8,10 @@
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/simd_for_test.h"
 #include "hemiola/unstable/core/memory/arena.h"
+#include "models/kernels_for_test.h"
 
 namespace hemiola {
 namespace {
-
-using Floats = std::vector<float>;
-
-Floats floats(size_t n, uint64_t seed) {
-  Random random(seed);
-  Floats x(n);
-  for (float& v : x) v = static_cast<float>(random.uniform(-1, 1));
-  return x;
-}
-
-void expect_near(const Floats& got, const Floats& want, double tolerance) {
-  ASSERT_EQ(got.size(), want.size());
-  for (size_t i = 0; i < got.size(); ++i) {
-    ASSERT_NEAR(got[i], want[i], tolerance * (1 + std::abs(want[i]))) << "at " << i;
-  }
-}
 
 class DenseKernelsTest : public test::SimdTest {
  protected:

@@ -128,12 +128,12 @@ void update(float* values, float* state, const float* gradient, size_t n, const 
   }
 }
 
-constexpr DenseKernels kKernels = {pack,      pack_transposed, multiply, multiply_unpacked,
-                                   normalise, add_bias,        mask,     add_columns,
-                                   pool,      unpool,          update};
+constexpr DenseKernels kPlainDense = {pack,      pack_transposed, multiply, multiply_unpacked,
+                                      normalise, add_bias,        mask,     add_columns,
+                                      pool,      unpool,          update};
 
 }  // namespace
 
-constinit const DenseKernels DenseKernels::plain = kKernels;
+constinit const DenseKernels DenseKernels::plain = kPlainDense;
 
 }  // namespace hemiola

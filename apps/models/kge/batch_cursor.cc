@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kSampler = 0;
+constexpr uint32_t kEntitySampler = 0;
 
 }  // namespace
 
@@ -105,7 +105,7 @@ void KgeBatchCursor::request_batch(uint32_t number, uint32_t distance) {
   Parameters::Samples samples;
   if (options_.negatives > 0) {
     const uint32_t n = draws(static_cast<uint32_t>(triples.size()));
-    samples = params_.prepare_sample(kSampler, n, distance, distance + 1);
+    samples = params_.prepare_sample(kEntitySampler, n, distance, distance + 1);
   } else if (!params_.direct(kKgeEntities)) {
     params_.prefetch(kKgeEntities, negatives_, distance, distance + 1);
   }

@@ -71,7 +71,7 @@ double loss_of(const KgeOptions& o, double positive, const Row& negatives, size_
   return sum + softplus(-(o.margin + positive));
 }
 
-struct Case {
+struct GradientCase {
   KgeOptions options;
   std::vector<KgeTriple> triples;
   std::vector<Key> negatives;
@@ -79,7 +79,7 @@ struct Case {
   std::vector<Row> rows[2];  // by table
   std::map<size_t, Row> weights;
 
-  Case(const KgeOptions& o, std::vector<KgeTriple> t, std::vector<Key> n)
+  GradientCase(const KgeOptions& o, std::vector<KgeTriple> t, std::vector<Key> n)
       : options(o),
         triples(std::move(t)),
         negatives(std::move(n)),
@@ -146,7 +146,7 @@ struct Case {
 };
 
 // Takes one SGD step with learning rate 1, so that each row changes by minus its gradient.
-void expect_gradients(Case& c, const KgeKernels& kernels) {
+void expect_gradients(GradientCase& c, const KgeKernels& kernels) {
   c.options.optimizer = Optimizer::sgd;
   const uint32_t counts[] = {kEntities, c.shape.relation_rows()};
   const size_t lengths[] = {c.shape.values, c.shape.relation_values};
@@ -219,7 +219,8 @@ TEST(KgeGradient, Gradients_with_shared_negatives_match_finite_differences) {
     for_all_kinds([&](KgeOptions o) {
       o.negatives = 4;
       // Entities in several roles, a triple twice, and negatives that are also answers.
-      Case c(o, {{0, 0, 1}, {1, 1, 2}, {0, 0, 1}, {3, 0, 3}}, {Key{5}, Key{2}, Key{7}, Key{0}});
+      GradientCase c(o, {{0, 0, 1}, {1, 1, 2}, {0, 0, 1}, {3, 0, 3}},
+                     {Key{5}, Key{2}, Key{7}, Key{0}});
       expect_gradients(c, *kernels);
     });
   }
@@ -230,7 +231,7 @@ TEST(KgeGradient, Gradients_with_negatives_for_each_triple_match_finite_differen
     for_all_kinds([&](KgeOptions o) {
       o.negatives = 3;
       o.sharing = KgeSharing::own;
-      Case c(o, {{0, 1, 1}}, {Key{5}, Key{2}, Key{7}, Key{6}, Key{0}, Key{8}});
+      GradientCase c(o, {{0, 1, 1}}, {Key{5}, Key{2}, Key{7}, Key{6}, Key{0}, Key{8}});
       expect_gradients(c, *kernels);
     });
   }
@@ -244,7 +245,7 @@ TEST(KgeGradient, A_row_is_penalised_once_for_each_triple_in_which_it_occurs) {
       o.l2 = 0.3f, o.n3 = 0.2f;
       std::vector<KgeTriple> triples = {{0, 0, 1}};
       if (sharing == KgeSharing::shared) triples.push_back({0, 1, 2});
-      Case c(o, triples, {Key{5}, Key{6}, Key{7}, Key{8}});
+      GradientCase c(o, triples, {Key{5}, Key{6}, Key{7}, Key{8}});
       expect_gradients(c, KgeKernels::baseline);
     });
   }
@@ -264,7 +265,7 @@ TEST(KgeGradient, Gradients_of_a_batch_longer_than_a_chunk_match_finite_differen
     o.dim = 3;
     std::vector<Key> all;
     for (uint32_t e = 0; e < kEntities; ++e) all.push_back(Key{e});
-    Case c(o, triples, all);
+    GradientCase c(o, triples, all);
     expect_gradients(c, *test::all_kernels<KgeKernels>().back());
   }
 }

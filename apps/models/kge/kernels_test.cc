@@ -7,25 +7,10 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/simd_for_test.h"
+#include "models/kernels_for_test.h"
 
 namespace hemiola {
 namespace {
-
-using Floats = std::vector<float>;
-
-Floats floats(size_t n, uint64_t seed, double low = -1, double high = 1) {
-  Random random(seed);
-  Floats x(n);
-  for (float& v : x) v = static_cast<float>(random.uniform(low, high));
-  return x;
-}
-
-void expect_near(const Floats& got, const Floats& want, double tolerance) {
-  ASSERT_EQ(got.size(), want.size());
-  for (size_t i = 0; i < got.size(); ++i) {
-    ASSERT_NEAR(got[i], want[i], tolerance * (1 + std::abs(want[i]))) << "at " << i;
-  }
-}
 
 constexpr size_t kWidest = 32;  // columns in a panel, at most
 size_t panels(size_t n) { return (n + kWidest - 1) / kWidest * kWidest; }

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/local_parameters.h"
 
@@ -220,21 +221,12 @@ TEST(Kge, Metrics_are_reported_for_exactly_the_requested_sets) {
   }
 }
 
-std::string thrown_message(auto&& run) {
-  try {
-    run();
-  } catch (const Error& error) {
-    return error.what();
-  }
-  return "nothing was thrown";
-}
-
 TEST(Kge, Divergence_is_reported_with_the_learning_rate) {
   const PlantedGraph graph = planted();
   KgeOptions options = small_kge_options(KgeScorer::complex);
   options.optimizer = Optimizer::sgd;
   options.rate = 1'000;
-  const std::string message = thrown_message([&] { mrr_after(graph, options, 20); });
+  const std::string message = test::error_of([&] { mrr_after(graph, options, 20); });
   EXPECT_NE(message.find("lower train.learning_rate (it is 1000"), std::string::npos) << message;
 }
 
@@ -243,7 +235,7 @@ TEST(Kge, Invalid_data_and_settings_are_rejected_with_the_cause) {
     PlantedGraph graph = planted();
     KgeOptions options = small_kge_options(KgeScorer::complex);
     change(graph, options);
-    return thrown_message([&] { KgeTask(graph.data(), options); });
+    return test::error_of([&] { KgeTask(graph.data(), options); });
   };
   const auto expect = [&](const char* part, auto change) {
     const std::string message = make(change);

@@ -225,28 +225,28 @@ void count(const float* scores, size_t n, float threshold, size_t* above, size_t
 
 void prefetch(const float*, size_t) {}
 
-constexpr KgeKernels kKernels = {kPanel,
-                                 pack_columns,
-                                 pack_rows,
-                                 multiply,
-                                 distances,
-                                 distance_gradients,
-                                 match_rows,
-                                 match_gradient,
-                                 l2_scores_from_dots,
-                                 divide_by_distance,
-                                 softmax,
-                                 logistic,
-                                 self_adversarial,
-                                 complex_product,
-                                 product,
-                                 cos_sin,
-                                 update,
-                                 count,
-                                 prefetch};
+constexpr KgeKernels kPlainKge = {kPanel,
+                                  pack_columns,
+                                  pack_rows,
+                                  multiply,
+                                  distances,
+                                  distance_gradients,
+                                  match_rows,
+                                  match_gradient,
+                                  l2_scores_from_dots,
+                                  divide_by_distance,
+                                  softmax,
+                                  logistic,
+                                  self_adversarial,
+                                  complex_product,
+                                  product,
+                                  cos_sin,
+                                  update,
+                                  count,
+                                  prefetch};
 
 }  // namespace
 
-constinit const KgeKernels KgeKernels::plain = kKernels;
+constinit const KgeKernels KgeKernels::plain = kPlainKge;
 
 }  // namespace hemiola

@@ -11,7 +11,7 @@ namespace {
 constexpr size_t kEntitiesAtOnce = 2048;
 constexpr size_t kQuestionsAtOnce = 48;
 
-enum Sum : size_t { kRankCount, kReciprocalRanks, kHitsAt1, kHitsAt3, kHitsAt10 };
+enum KgeSum : size_t { kRankCount, kReciprocalRanks, kHitsAt1, kHitsAt3, kHitsAt10 };
 
 template <class Use>
 void for_questions(const TripleSpans& spans, Use use) {

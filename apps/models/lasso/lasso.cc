@@ -11,7 +11,7 @@ namespace hemiola {
 namespace {
 
 constexpr TableId kWeights{0};
-constexpr uint32_t kMinBatch = 256, kBlocksPerWorker = 2;
+constexpr uint32_t kMinDefaultBatch = 256, kBlocksPerWorker = 2;
 // On the path of penalties, the L1 penalty falls by at most the factor kPathFactor per epoch,
 // unless the path would then take more than kMaxPathEpochs epochs or more than half of the run.
 constexpr double kPathFactor = 3, kMaxPathEpochs = 12;
@@ -20,7 +20,7 @@ constexpr double kPathFactor = 3, kMaxPathEpochs = 12;
 constexpr double kSweepTolerance = 1e-3;
 constexpr int kMaxSweeps = 50;
 
-enum Sum : size_t { kSquaredErrors, kNonzeros, kObjective, kGain, kSums };
+enum LassoSum : size_t { kSquaredErrors, kNonzeros, kObjective, kGain, kLassoSums };
 
 // Updates are sent as float differences, so a weight cannot be set more exactly than this.
 bool is_within_rounding(double from, double to) {
@@ -75,7 +75,8 @@ LassoTask::LassoTask(const NamedExamples& data, FeatureColumns columns, const La
   for (const double c : columns_.label_covariance) l1_max_ = std::max(l1_max_, std::abs(c));
   if (options_.l1 == 0) options_.l1 = l1_max_ / 100;
   const uint32_t blocks = options.workers == 1 ? 1 : kBlocksPerWorker * options.workers;
-  if (options.batch == 0) options_.batch = std::max(kMinBatch, columns_.features() / blocks + 1);
+  if (options.batch == 0)
+    options_.batch = std::max(kMinDefaultBatch, columns_.features() / blocks + 1);
   blocks_ = feature_blocks(columns_, options_.batch);
   for (uint32_t j = 0; j <= columns_.features(); ++j) keys_.push_back(Key{j});
 }
@@ -192,7 +193,7 @@ uint32_t LassoTask::evaluation_parts() const {
   return std::min(options_.workers, static_cast<uint32_t>(blocks_.size()));
 }
 
-size_t LassoTask::metric_sums() const { return kSums; }
+size_t LassoTask::metric_sums() const { return kLassoSums; }
 
 void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   const Fit& fit = fit_of(params, std::nullopt);

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/local_parameters.h"
 #include "models/summed_for_test.h"
@@ -15,7 +16,7 @@
 namespace hemiola {
 namespace {
 
-constexpr TableId kTable{0};
+constexpr TableId kLinearTable{0};
 
 struct LinearTestData {
   std::vector<uint64_t> offset{0};
@@ -122,7 +123,7 @@ TEST(Linear, Access_to_rows_by_pointer_gives_the_same_bits_as_direct_access) {
     EXPECT_EQ(epoch_of(task, e, direct).sum, epoch_of(task, e, by_pointer).sum);
   }
   for (uint32_t k = 0; k <= 300; ++k) {
-    const auto a = one.row(kTable, Key{k}), b = other.row(kTable, Key{k});
+    const auto a = one.row(kLinearTable, Key{k}), b = other.row(kLinearTable, Key{k});
     ASSERT_TRUE(std::equal(a.begin(), a.end(), b.begin())) << "row " << k;
   }
   EXPECT_EQ(metrics_of(task, direct), metrics_of(task, by_pointer));
@@ -138,7 +139,7 @@ TEST(Linear, With_one_worker_latches_change_the_result_only_by_rounding) {
   LocalParameters unlatched(one), latched(other);
   epoch_of(task, 0, unlatched), epoch_of(task, 0, latched);
   for (uint32_t k = 0; k <= 50; ++k) {
-    EXPECT_NEAR(one.row(kTable, Key{k})[0], other.row(kTable, Key{k})[0], 1e-4);
+    EXPECT_NEAR(one.row(kLinearTable, Key{k})[0], other.row(kLinearTable, Key{k})[0], 1e-4);
   }
   EXPECT_TRUE(metrics_of(task, unlatched).empty()) << "there is nothing to test on";
 }
@@ -161,10 +162,10 @@ TEST(Linear, L1_reaches_the_solution_of_the_lasso_with_weights_that_are_exactly_
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
   for (uint32_t e = 0; e < 30; ++e) epoch_of(task, e, params);
-  EXPECT_NEAR(tables.row(kTable, Key{0})[0], 1.8, 0.03);
-  EXPECT_NEAR(tables.row(kTable, Key{1})[0], 0.1, 0.03);
-  EXPECT_NEAR(tables.row(kTable, Key{2})[0], -0.8, 0.03);
-  EXPECT_EQ(tables.row(kTable, Key{3})[0], 0);
+  EXPECT_NEAR(tables.row(kLinearTable, Key{0})[0], 1.8, 0.03);
+  EXPECT_NEAR(tables.row(kLinearTable, Key{1})[0], 0.1, 0.03);
+  EXPECT_NEAR(tables.row(kLinearTable, Key{2})[0], -0.8, 0.03);
+  EXPECT_EQ(tables.row(kLinearTable, Key{3})[0], 0);
   EXPECT_EQ(metrics_of(task, params)["nonzeros"], 3);
   const double best = (0.04 * 3 + 0.01) / 8 + 0.05 * (1.8 + 0.1 + 0.8);
   EXPECT_NEAR(task.objective(params), best, 0.002);
@@ -184,7 +185,7 @@ TEST(Linear, L2_reaches_the_solution_of_ridge_regression) {
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
   for (uint32_t e = 0; e < 40; ++e) epoch_of(task, e, params);
-  EXPECT_NEAR(tables.row(kTable, Key{0})[0], 1.0, 0.05);
+  EXPECT_NEAR(tables.row(kLinearTable, Key{0})[0], 1.0, 0.05);
 }
 
 TEST(Linear, Blocks_have_their_planned_sizes_which_add_up_to_the_number_of_examples) {
@@ -232,7 +233,7 @@ TEST(Linear, Training_copes_with_empty_examples_a_single_class_and_unseen_featur
   EXPECT_EQ(metrics["accuracy"], 1);
   EXPECT_LT(metrics["log_loss"], 0.3);
   EXPECT_FALSE(metrics.contains("auc")) << "one class has no ROC curve";
-  EXPECT_EQ(tables.row(kTable, Key{7})[0], 0);
+  EXPECT_EQ(tables.row(kLinearTable, Key{7})[0], 0);
 }
 
 TEST(Linear, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
@@ -268,15 +269,6 @@ TEST(Linear, Four_workers_that_sum_their_changes_after_each_step_learn_as_well_a
   EXPECT_LT(metrics_of(task, by_four)["log_loss"], 1.01 * want);
 }
 
-std::string error_message_from(auto&& run) {
-  try {
-    run();
-  } catch (const Error& error) {
-    return error.what();
-  }
-  return "nothing was thrown";
-}
-
 TEST(Linear, Divergence_on_huge_values_is_an_error_that_suggests_a_lower_learning_rate) {
   const auto error_with = [](float value, LinearOptions options) {
     LinearTestData train;
@@ -285,12 +277,12 @@ TEST(Linear, Divergence_on_huge_values_is_an_error_that_suggests_a_lower_learnin
     const LinearTask task({train.spans(), {}, 2}, options);
     LocalTables tables(task.tables(), false);
     LocalParameters params(tables);
-    return error_message_from([&] {
+    return test::error_of([&] {
       for (uint32_t e = 0; e < 10; ++e) EXPECT_TRUE(std::isfinite(epoch_of(task, e, params).sum));
     });
   };
   // AdaGrad bounds its steps by the learning rate, so it diverges only if that is huge too.
-  EXPECT_EQ(error_with(1e18f, {.optimizer = Optimizer::adagrad}), "nothing was thrown");
+  EXPECT_EQ(error_with(1e18f, {.optimizer = Optimizer::adagrad}), "no error");
   for (const std::string& what :
        {error_with(1e18f, {.optimizer = Optimizer::sgd}),
         error_with(1e10f, {.optimizer = Optimizer::adagrad, .rate = 1e30f})}) {
@@ -300,7 +292,7 @@ TEST(Linear, Divergence_on_huge_values_is_an_error_that_suggests_a_lower_learnin
 
 TEST(Linear, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the_problem) {
   const auto make = [&](const LinearTestData& data, LinearOptions options) {
-    return error_message_from([&] { LinearTask({data.spans(), {}, 5}, options); });
+    return test::error_of([&] { LinearTask({data.spans(), {}, 5}, options); });
   };
   LinearTestData high, unsorted, label, good;
   high.row({{5, 1}}, 1);
@@ -312,7 +304,7 @@ TEST(Linear, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the
   EXPECT_NE(make(label, {}).find("needs -1 or 1"), std::string::npos);
   EXPECT_NE(make(LinearTestData(), {}).find("no examples"), std::string::npos);
   EXPECT_NE(make(good, {.l1 = -1}).find("model.l1"), std::string::npos);
-  EXPECT_EQ(make(good, {}), "nothing was thrown");
+  EXPECT_EQ(make(good, {}), "no error");
 }
 
 }  // namespace

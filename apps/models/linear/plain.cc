@@ -44,10 +44,10 @@ void write_back(const LinearExample& example, const RowPlaces& rows, const Linea
   }
 }
 
-constexpr LinearKernels kKernels = {prefetch, read_and_score, compute_update, write_back};
+constexpr LinearKernels kPlainLinear = {prefetch, read_and_score, compute_update, write_back};
 
 }  // namespace
 
-constinit const LinearKernels LinearKernels::plain = kKernels;
+constinit const LinearKernels LinearKernels::plain = kPlainLinear;
 
 }  // namespace hemiola

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-enum Sum : size_t { kExamples, kLossSum, kCorrectCount, kHistogram };
+enum LinearSum : size_t { kExamples, kLossSum, kCorrectCount, kHistogram };
 
 }  // namespace
 

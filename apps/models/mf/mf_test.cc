@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/local_parameters.h"
 #include "models/summed_for_test.h"
@@ -16,7 +17,7 @@
 namespace hemiola {
 namespace {
 
-constexpr TableId kTable{0};
+constexpr TableId kMfTable{0};
 
 struct MfTestData {
   std::vector<uint32_t> users, items;
@@ -160,7 +161,7 @@ TEST(Mf, Access_to_rows_by_pointer_gives_the_same_bits_as_direct_access) {
       EXPECT_EQ(epoch_of(task, e, direct).sum, epoch_of(task, e, by_pointer).sum);
     }
     for (uint32_t k = 0; k < 211 + 97; ++k) {
-      const auto a = one.row(kTable, Key{k}), b = other.row(kTable, Key{k});
+      const auto a = one.row(kMfTable, Key{k}), b = other.row(kMfTable, Key{k});
       ASSERT_TRUE(std::equal(a.begin(), a.end(), b.begin())) << "row " << k;
     }
     EXPECT_EQ(direct.steps(), by_pointer.steps());
@@ -255,15 +256,6 @@ TEST(Mf, Four_workers_that_sum_their_changes_after_each_step_still_reach_the_noi
   EXPECT_LT(rmse(task, params), 0.34);
 }
 
-std::string error_message_from(auto&& run) {
-  try {
-    run();
-  } catch (const Error& error) {
-    return error.what();
-  }
-  return "nothing was thrown";
-}
-
 TEST(Mf, The_error_for_divergence_states_the_learning_rate) {
   const MfTestData train = planted(2'000, 20, 20, 10);
   MfOptions options;
@@ -272,7 +264,7 @@ TEST(Mf, The_error_for_divergence_states_the_learning_rate) {
   const MfTask task({train.spans(), {}, 20, 20}, options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const std::string what = error_message_from([&] {
+  const std::string what = test::error_of([&] {
     for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
   });
   EXPECT_NE(what.find("lower train.learning_rate (it is 50"), std::string::npos) << what;
@@ -287,7 +279,7 @@ TEST(Mf, The_error_for_divergence_states_the_rate_as_it_was_set_and_as_it_was_sc
   const MfTask task({train.spans(), {}, 20, 20}, options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const std::string what = error_message_from([&] {
+  const std::string what = test::error_of([&] {
     for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
   });
   EXPECT_NE(what.find("(it is 12.5, which is scaled to 50 for 4 workers)"), std::string::npos)
@@ -297,7 +289,7 @@ TEST(Mf, The_error_for_divergence_states_the_rate_as_it_was_set_and_as_it_was_sc
 TEST(Mf, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the_problem) {
   MfTestData train = planted(10, 5, 5, 11);
   const auto make = [&](MfOptions options, uint32_t users) {
-    return error_message_from([&] { MfTask({train.spans(), {}, users, 5}, options); });
+    return test::error_of([&] { MfTask({train.spans(), {}, users, 5}, options); });
   };
   train.users[7] = 8;
   EXPECT_NE(make({}, 5).find("user 8 is out of range: there are 5"), std::string::npos);

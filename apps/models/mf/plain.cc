@@ -69,10 +69,10 @@ double squared_error(const MfRating* r, size_t n, const RowPlaces& users, const 
   return sum;
 }
 
-constexpr MfKernels kKernels = {train, squared_error};
+constexpr MfKernels kPlainMf = {train, squared_error};
 
 }  // namespace
 
-constinit const MfKernels MfKernels::plain = kKernels;
+constinit const MfKernels MfKernels::plain = kPlainMf;
 
 }  // namespace hemiola

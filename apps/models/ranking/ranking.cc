@@ -28,7 +28,7 @@ uint32_t max_evaluated(uint32_t items) {
 constexpr uint32_t kTopK = 10;
 constexpr float kNoScore = -std::numeric_limits<float>::infinity();
 
-enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
+enum RankingSum : size_t { kUsers, kAuc, kHit, kNdcg, kRankingSums };
 
 // Computes the ranks of a user's test items. In a tie they rank below the other items.
 class Ranks {
@@ -170,7 +170,7 @@ uint32_t RankingTask::evaluation_parts() const {
   return static_cast<uint32_t>((evaluated_users_.size() + kUsersInPart - 1) / kUsersInPart);
 }
 
-size_t RankingTask::metric_sums() const { return kSums; }
+size_t RankingTask::metric_sums() const { return kRankingSums; }
 
 void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   std::vector<uint32_t> unclicked_items;

@@ -14,7 +14,7 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kWordsInPart = 2048;
-constexpr size_t kQuestionsAtOnce = 512;
+constexpr size_t kAnalogiesAtOnce = 512;
 
 // Copies of some rows, scaled to length 1, with `dim` floats each.
 std::vector<float> unit_rows(TableId table, std::span<const Key> keys, size_t dim,
@@ -160,9 +160,9 @@ void WordEvaluation::rank(uint32_t first, uint32_t last, Parameters& params,
   std::vector<Key> keys;
   for (uint32_t w = first; w < last; ++w) keys.push_back(Key{w});
   const auto rows = unit_rows(table_, keys, dim_, params);
-  std::vector<float> products(kQuestionsAtOnce);
-  for (size_t q = 0; q < analogies_.size(); q += kQuestionsAtOnce) {
-    const size_t n = std::min(kQuestionsAtOnce, analogies_.size() - q);
+  std::vector<float> products(kAnalogiesAtOnce);
+  for (size_t q = 0; q < analogies_.size(); q += kAnalogiesAtOnce) {
+    const size_t n = std::min(kAnalogiesAtOnce, analogies_.size() - q);
     for (uint32_t w = first; w < last; ++w) {
       kernels_.dots(rows.data() + size_t{w - first} * dim_, targets.target.data() + q * dim_, dim_,
                     n, dim_, products.data());

@@ -9,7 +9,7 @@ namespace {
 
 constexpr TableId kInput{0};
 constexpr TableId kOutput{1};
-constexpr uint32_t kSampler = 0;
+constexpr uint32_t kWordSampler = 0;
 
 struct Word2VecScratch {
   explicit Word2VecScratch(const Word2VecShape& shape)
@@ -64,7 +64,7 @@ void Word2VecPass::request_step(size_t ahead) {
   prefetch(block_, planned.span, ahead);
   const auto first = static_cast<uint32_t>(ahead);
   if (const uint32_t n = draws(planned.span); n > 0) {
-    planned.samples = params_.prepare_sample(kSampler, n, first, first + 1);
+    planned.samples = params_.prepare_sample(kWordSampler, n, first, first + 1);
   }
   planned_.push_back(planned);
 }

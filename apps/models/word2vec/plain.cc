@@ -60,10 +60,10 @@ void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, 
   }
 }
 
-constexpr Word2VecKernels kKernels = {train, gains_of, dots};
+constexpr Word2VecKernels kPlainWord2Vec = {train, gains_of, dots};
 
 }  // namespace
 
-constinit const Word2VecKernels Word2VecKernels::plain = kKernels;
+constinit const Word2VecKernels Word2VecKernels::plain = kPlainWord2Vec;
 
 }  // namespace hemiola
