@@ -51,27 +51,14 @@ endif()
 include(cmake/compiler_cache.cmake)
 
 # Most of a compiler's time goes into headers and into the templates that they instantiate, so the
-# sources of a library are compiled as one unit. With BY_SUBFOLDER there is a unit for at most eight
-# sources of one sub-folder instead. Sources with flags of their own stay alone.
+# sources of a library or a test program are compiled as one unit, or as small units of three.
+# Sources with flags of their own stay alone.
 function(hemiola_join target)
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
-  if(NOT (HEMIOLA_SMALL_UNITS OR "BY_SUBFOLDER" IN_LIST ARGN))
-    return()
-  endif()
-  set(size 8)
   if(HEMIOLA_SMALL_UNITS)
-    set(size 3)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 3)
+  else()
+    set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
   endif()
-  get_target_property(sources ${target} SOURCES)
-  foreach(source ${sources})
-    cmake_path(GET source PARENT_PATH folder)
-    cmake_path(GET folder FILENAME folder)
-    math(EXPR place "0${in_${folder}}")
-    math(EXPR in_${folder} "${place} + 1")
-    math(EXPR batch "${place} / ${size}")
-    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${folder}_${batch})
-  endforeach()
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
 endfunction()
 
 # For libraries that no training step runs through. They are optimised for size, which also compiles
@@ -99,7 +86,7 @@ endif()
 # A test program, which is one test for ctest and one suite for scripts/test.sh.
 function(hemiola_test name)
   add_executable(${name} ${ARGN})
-  hemiola_join(${name} BY_SUBFOLDER)
+  hemiola_join(${name})
   hemiola_precompile(${name} tests)
   add_dependencies(tests ${name})
   # The call is deferred until all libraries and their dependencies have been declared. EVAL
