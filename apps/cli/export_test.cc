@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "data/files/npy.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -168,13 +169,13 @@ TEST_F(Export, The_out_option_names_either_a_file_or_a_folder) {
 }
 
 TEST_F(Export, An_unknown_format_or_table_or_an_unusable_path_is_reported) {
-  EXPECT_EQ(error_message_of([&] { exported("xlsx"); }),
+  EXPECT_EQ(test::error_of([&] { exported("xlsx"); }),
             "--to must be npy, csv, word2vec, word2vec-binary or safetensors, not `xlsx`");
   EXPECT_EQ(
-      error_message_of([&] { exported("csv", "inputs"); }),
+      test::error_of([&] { exported("csv", "inputs"); }),
       "there is no table `inputs` in " + folder.path("run/model") + ": did you mean `input`?");
   folder.write("file", "");
-  EXPECT_EQ(error_message_of([&] { exported("csv", "input", "file/x.csv"); }),
+  EXPECT_EQ(test::error_of([&] { exported("csv", "input", "file/x.csv"); }),
             "cannot make the folder " + folder.path("file") + ": Not a directory");
 }
 

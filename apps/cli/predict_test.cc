@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 #include "hemiola/unstable/core/text/json.h"
 
@@ -40,7 +41,7 @@ class Predict : public testing::Test {
     return out.str();
   }
   std::string rejection_of(const PredictOptions& options) {
-    return error_message_of([&] { output_of(options); });
+    return test::error_of([&] { output_of(options); });
   }
   std::vector<std::pair<std::string, double>> answers(PredictOptions options) {
     options.json = true;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -20,7 +21,7 @@ struct Labelled {
     labels = std::make_unique<RowLabels>(model, model.manifest().tables[0]);
   }
   std::string lookup_error(const std::string& name) {
-    return error_message_of([&] { labels->find(name); });
+    return test::error_of([&] { labels->find(name); });
   }
 
   test::TempFolder folder;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 #include "job/job_text.h"
 
@@ -19,16 +20,16 @@ Manifest manifest_of(const Job& job) {
 TEST(Resume, A_checkpoint_with_different_settings_is_rejected_and_the_setting_is_named) {
   const Manifest m = manifest_of(job_of({"model.dim=8", "train.learning_rate=0.1"}));
   require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.1"}));
-  EXPECT_EQ(error_message_of([&] {
+  EXPECT_EQ(test::error_of([&] {
               require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.2"}));
             }),
             "the checkpoint was written with train.learning_rate = 0.1, but this job has 0.2; "
             "resume with the same value, or start without --resume");
-  EXPECT_NE(error_message_of([&] {
+  EXPECT_NE(test::error_of([&] {
               require_compatible(m, job_of({"train.learning_rate=0.1"}));
             }).find("model.dim"),
             std::string::npos);
-  EXPECT_NE(error_message_of([&] {
+  EXPECT_NE(test::error_of([&] {
               require_compatible(m, job_of({"data.generator=clicks", "model.kind=linear"}));
             }).find("model.kind = mf"),
             std::string::npos);

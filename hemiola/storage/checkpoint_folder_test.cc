@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/checkpoint_for_test.h"
 
 namespace hemiola {
@@ -37,10 +38,10 @@ TEST(CheckpointFolder, A_path_may_name_a_run_its_checkpoint_folder_or_one_checkp
   ASSERT_EQ(one.size(), 1U);
   EXPECT_EQ(newest_good(one, [](const auto&) {})->manifest.epoch(), 1U);
   std::filesystem::create_directory(folder.path("other"));
-  EXPECT_EQ(error_message_of([&] { resolve_checkpoints(folder.path("other")); }),
+  EXPECT_EQ(test::error_of([&] { resolve_checkpoints(folder.path("other")); }),
             "there is no checkpoint in " + folder.path("other") +
                 ": neither it nor its folder `checkpoints` contains a folder named ckpt-N");
-  EXPECT_EQ(error_message_of([&] { resolve_checkpoints(folder.path("none")); }),
+  EXPECT_EQ(test::error_of([&] { resolve_checkpoints(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
 }
 
@@ -81,7 +82,7 @@ TEST(CheckpointFolder, Folders_are_created_together_with_their_parents) {
   EXPECT_TRUE(std::filesystem::is_directory(folder.path("a/b/c")));
   make_folders(folder.path("a/b/c"), disk());
   folder.write("file", "");
-  EXPECT_NE(error_message_of([&] {
+  EXPECT_NE(test::error_of([&] {
               make_folders(folder.path("file/x"), disk());
             }).find("cannot make the folder"),
             std::string::npos);

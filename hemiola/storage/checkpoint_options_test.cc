@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -24,7 +25,7 @@ TEST(CheckpointEvery, Intervals_in_epochs_and_in_time_are_parsed) {
 
 TEST(CheckpointEvery, An_invalid_interval_is_rejected_with_a_valid_example) {
   for (const char* text : {"", "often", "-1 epoch", "1.5 epochs", "30 sec", "1e30", "nan"}) {
-    const std::string message = error_message_of([&] { parse_every(text); });
+    const std::string message = test::error_of([&] { parse_every(text); });
     EXPECT_TRUE(message.starts_with("checkpoint.every = \"")) << message;
     EXPECT_NE(message.find("\"30 s\""), std::string::npos) << message;
   }

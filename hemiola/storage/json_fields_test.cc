@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -57,7 +58,7 @@ TEST(JsonFields, A_missing_or_invalid_field_is_reported_by_name) {
   EXPECT_TRUE(std::isnan(read(good).number));
   const auto error_with = [&](const std::string& from, const std::string& to) {
     std::string text = good;
-    return error_message_of([&] { read(text.replace(text.find(from), from.size(), to)); });
+    return test::error_of([&] { read(text.replace(text.find(from), from.size(), to)); });
   };
   const std::string prefix = "it is wrong: ";
   EXPECT_EQ(error_with("\"text\"", "\"z\""), prefix + "`text` is missing");

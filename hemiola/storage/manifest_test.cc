@@ -7,6 +7,7 @@
 
 #include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 #include "hemiola/unstable/io/safetensors.h"
 
@@ -55,7 +56,7 @@ Manifest example_checkpoint() {
 }
 
 std::string refusal(const std::string& text) {
-  return error_message_of([&] { parse_manifest(text, "m.json"); });
+  return test::error_of([&] { parse_manifest(text, "m.json"); });
 }
 
 std::string error_after_replacing(const std::string& from, const std::string& to) {
@@ -191,7 +192,7 @@ TEST(Manifest, A_damaged_text_without_a_checksum_is_refused_or_consistent) {
       text[random.below(text.size())] =
           static_cast<char>(random.below(random.chance(0.5) ? 256 : 58));
     }
-    const std::string message = error_message_of([&] {
+    const std::string message = test::error_of([&] {
       const std::string again = to_json(parse_manifest(text, "m.json"));
       EXPECT_EQ(to_json(parse_manifest(again, "m.json")), again);
     });

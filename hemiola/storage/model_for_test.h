@@ -162,14 +162,4 @@ inline std::string first_version(std::string manifest) {
   return manifest + "\n}\n";
 }
 
-template <class Doing>
-std::string error_message_of(Doing&& doing) {
-  try {
-    doing();
-  } catch (const Error& error) {
-    return error.what();
-  }
-  return "no error";
-}
-
 }  // namespace hemiola

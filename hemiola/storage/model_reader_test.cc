@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -11,10 +12,10 @@ namespace fs = std::filesystem;
 
 TEST(ModelReading, A_missing_model_is_reported) {
   const test::TempFolder folder;
-  EXPECT_EQ(error_message_of([&] { ModelReader(folder.path("none")); }),
+  EXPECT_EQ(test::error_of([&] { ModelReader(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
   fs::create_directories(folder.path("run/model"));
-  EXPECT_EQ(error_message_of([&] { ModelReader(folder.path("run/")); }),
+  EXPECT_EQ(test::error_of([&] { ModelReader(folder.path("run/")); }),
             "there is no saved model in " + folder.path("run") +
                 ": neither model/manifest.json nor manifest.json is there (a run saves its model "
                 "when it ends, unless train.save is false)");
@@ -25,9 +26,9 @@ TEST(ModelReading, An_unknown_table_is_reported_with_a_suggestion_or_the_list_of
   save_model(folder.path("model"), example_manifest(), example_model());
   const ModelReader model(folder.path(""));
   const std::string prefix = "there is no table `";
-  EXPECT_EQ(error_message_of([&] { model.table("word"); }),
+  EXPECT_EQ(test::error_of([&] { model.table("word"); }),
             prefix + "word` in " + folder.path("model") + ": did you mean `words`?");
-  EXPECT_EQ(error_message_of([&] { model.table("entities"); }),
+  EXPECT_EQ(test::error_of([&] { model.table("entities"); }),
             prefix + "entities` in " + folder.path("model") + "; its tables are `words`, `plain`");
 }
 
@@ -38,7 +39,7 @@ class Damaged : public testing::Test {
   }
 
   std::string read_error() {
-    return error_message_of([&] {
+    return test::error_of([&] {
       const ModelReader model(folder.path(""));
       model.values(model.table("words"));
       model.names(model.table("words"));

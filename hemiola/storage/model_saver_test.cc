@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 #include "hemiola/unstable/storage/model_reader.h"
 
@@ -129,7 +130,7 @@ TEST(ModelSaver, When_one_node_fails_the_old_model_stays_as_it_was) {
   take_steps(nodes, sums);
   nodes[0]->finish(sums);
   EXPECT_EQ(nodes[0]->bytes(), 0U);
-  EXPECT_EQ(error_message_of([&] { nodes[1]->finish(sums); }),
+  EXPECT_EQ(test::error_of([&] { nodes[1]->finish(sums); }),
             "the model was not saved: cannot make the folder " + folder.path("file/x") +
                 ": Not a directory");
   EXPECT_EQ(files_in(folder.path("model")), before);

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/io/temp_folder.h"
@@ -26,16 +27,6 @@ std::string finish(const RunFolder& run) {
 void put_model(const std::string& run) {
   fs::create_directories(run + "/model");
   std::ofstream(run + "/model/manifest.json") << "{}";
-}
-
-template <class F>
-std::string error_message_of(F f) {
-  try {
-    f();
-  } catch (const Error& error) {
-    return error.what();
-  }
-  return "";
 }
 
 TEST(RunFolder, Each_run_gets_the_next_number_and_latest_is_a_link_to_it) {
@@ -92,10 +83,10 @@ TEST(RunFolder, A_lock_file_that_no_run_has_written_is_left_alone) {
   const TempFolder folder;
   folder.write("lock", "12 packages\n");
   folder.write("summary.json", "{}");
-  EXPECT_NE(error_message_of([&] { RunFolder::remove(folder.path("")); }), "");
+  EXPECT_NE(test::error_of([&] { RunFolder::remove(folder.path("")); }), "no error");
   fs::remove(folder.path("summary.json"));
   EXPECT_EQ(
-      error_message_of([&] { RunFolder::begin(folder.path("")); }),
+      test::error_of([&] { RunFolder::begin(folder.path("")); }),
       folder.path("") + "/lock was not written by a Hemiola run: choose another folder with --out");
   EXPECT_EQ(folder.read("lock"), "12 packages\n");
 }
@@ -116,15 +107,15 @@ TEST(RunFolder, An_existing_run_cannot_be_begun_again_nor_resumed_or_removed_whi
   const std::string mine = folder.path("mine");
   {
     const RunFolder run = RunFolder::begin(mine);
-    EXPECT_EQ(error_message_of([&] { RunFolder::begin(mine); }),
+    EXPECT_EQ(test::error_of([&] { RunFolder::begin(mine); }),
               "the run in " + mine + " is still running: wait until it has ended, or stop it");
     finish(run);
-    EXPECT_NE(error_message_of([&] { RunFolder::resume(mine); }).find("is still running"),
+    EXPECT_NE(test::error_of([&] { RunFolder::resume(mine); }).find("is still running"),
               std::string::npos);
-    EXPECT_NE(error_message_of([&] { RunFolder::remove(mine); }).find("is still running"),
+    EXPECT_NE(test::error_of([&] { RunFolder::remove(mine); }).find("is still running"),
               std::string::npos);
   }
-  EXPECT_EQ(error_message_of([&] { RunFolder::begin(mine); }),
+  EXPECT_EQ(test::error_of([&] { RunFolder::begin(mine); }),
             "there is a run in " + mine +
                 " already: continue it with `train --resume`, or choose another folder with --out");
   const std::string run_id = RunFolder::resume(mine).run_id();
@@ -141,7 +132,7 @@ TEST(RunFolder, A_machine_that_has_another_run_of_that_number_takes_the_next_fre
   EXPECT_EQ(one.path(), there.path("job/2"));
   EXPECT_EQ(other.path(), there.path("job/2"));
   finish(RunFolder::begin(there.path("mine")));
-  EXPECT_NE(error_message_of([&] { RunFolder::join(there.path("mine"), run.run_id()); }), "");
+  EXPECT_NE(test::error_of([&] { RunFolder::join(there.path("mine"), run.run_id()); }), "no error");
 }
 
 TEST(RunFolder, A_job_name_resolves_to_the_newest_run_that_satisfies_the_predicate) {
@@ -173,7 +164,7 @@ TEST(RunFolder, Removing_a_run_removes_its_linked_checkpoints_but_keeps_unrelate
   folder.write("mine/notes", "kept");
   RunFolder::remove(mine);
   EXPECT_EQ(folder.read("mine/notes"), "kept");
-  EXPECT_EQ(error_message_of([&] { RunFolder::remove(mine); }), "there is no run in " + mine);
+  EXPECT_EQ(test::error_of([&] { RunFolder::remove(mine); }), "there is no run in " + mine);
 }
 
 TEST(RunFolder, A_file_of_the_user_that_is_named_latest_is_kept) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -41,9 +42,7 @@ std::string refusal_of_sparse_shards(const std::vector<std::vector<uint64_t>>& s
     stored.shards.push_back({{name}, static_cast<uint32_t>(ids.size())});
   }
   float value = 0;
-  return error_message_of([&] {
-    StoredRows(folder.path(""), stored).each({&value, 1}, [](Key) {});
-  });
+  return test::error_of([&] { StoredRows(folder.path(""), stored).each({&value, 1}, [](Key) {}); });
 }
 
 TEST(StoredRows, Forged_shards_of_a_sparse_table_are_refused) {

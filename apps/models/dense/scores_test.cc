@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "data/images/idx.h"
+#include "hemiola/io/test_files.h"
 #include "models/scores_for_test.h"
 
 namespace hemiola {
@@ -67,7 +68,7 @@ TEST_F(DenseScores, Images_of_another_size_are_refused) {
   large.height = 2, large.width = 2, large.channels = 1;
   large.pixels.resize(4), large.labels.resize(1);
   write_idx(large, images_, labels_);
-  EXPECT_EQ(error_message_of([&] { score_at(images_); }),
+  EXPECT_EQ(test::error_of([&] { score_at(images_); }),
             "images of " + images_ + " are 2 x 2 x 1, but the model was trained on 1 x 2 x 1");
 }
 

@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "hemiola/io/test_files.h"
 #include "models/scores_for_test.h"
 
 namespace hemiola {
@@ -91,14 +92,14 @@ TEST_F(LinearScores, A_table_may_have_other_columns_in_another_order_and_no_labe
   EXPECT_EQ(written_.substr(written_.find('\n')), "\n1\n");
   EXPECT_EQ(score("7,50,painter\n").evaluated, 0U);
   EXPECT_EQ(written_, "1\n");
-  EXPECT_EQ(error_message_of([&] { score("job,id\npainter,1\n"); }),
+  EXPECT_EQ(test::error_of([&] { score("job,id\npainter,1\n"); }),
             folder_.path("new.txt") + " has no column `age`, which the model was trained on");
 }
 
 TEST_F(LinearScores, The_error_for_a_malformed_line_names_the_file_and_the_line) {
   save("logistic");
   EXPECT_EQ(
-      error_message_of([&] { score("1 1:1\n1 x\n"); }),
+      test::error_of([&] { score("1 1:1\n1 x\n"); }),
       folder_.path("new.txt") + ":2: expected `index:value`, found `x`" + std::string(kSkipBad));
 }
 

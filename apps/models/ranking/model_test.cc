@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/io/test_files.h"
 #include "models/scores_for_test.h"
 
 namespace hemiola {
@@ -36,7 +37,7 @@ TEST_F(RankingAnswers, Recommendations_leave_out_the_items_that_the_user_clicked
 }
 
 TEST_F(RankingAnswers, A_user_without_clicks_is_reported_as_unknown) {
-  EXPECT_EQ(error_message_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
+  EXPECT_EQ(test::error_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
 }
 
 TEST_F(RankingAnswers, A_requested_item_is_scored_even_if_the_user_clicked_it) {

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "hemiola/io/test_files.h"
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/storage/checkpoint_for_test.h"
@@ -156,7 +157,7 @@ TEST(CheckpointRestore, A_different_optimizer_is_named_in_the_error) {
   m.sequence = 1;
   m.tables = {{"items", 0, 2, 2, {}, {}, {}, "adam"}};
   EXPECT_EQ(
-      error_message_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
+      test::error_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
       "table `items` has the optimizer `adam` in the checkpoint, but the optimizer `adagrad` "
       "here; declare the same optimizer, or start from the values of a saved model with --resume "
       "RUN/model");
@@ -174,10 +175,9 @@ TEST(CheckpointRestore, A_checkpoint_with_a_duplicate_row_is_rejected) {
   GoodCheckpoint good{folder.path(""), {}};
   good.manifest.tables = {
       {"t", 2, 1, 0, {}, {}, {{{"t.0.safetensors", file.bytes(), file.crc32()}, 2}}}};
-  EXPECT_NE(error_message_of([&] {
-              CheckpointReader reader(good);
-            }).find("the row 1, which occurs twice"),
-            std::string::npos);
+  EXPECT_NE(
+      test::error_of([&] { CheckpointReader reader(good); }).find("the row 1, which occurs twice"),
+      std::string::npos);
 }
 
 TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_and_warm_starts) {
@@ -185,7 +185,7 @@ TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_a
   m.sequence = 1;
   m.tables = {{"users", 5, 4, 4, {}, {}, {}}};
   const auto error_for_shape = [&](uint32_t rows, uint32_t floats) {
-    return error_message_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
+    return test::error_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
   };
   EXPECT_EQ(error_for_shape(5, 8), "no error");
   EXPECT_EQ(error_for_shape(6, 8),
@@ -195,10 +195,10 @@ TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_a
   m.tables[0].kinds = {{"user", 5}};  // these rows depend on the data, so there may be more
   const JobTable more{{"users", 6, 8, 4, {}}, {{"user", 6}}, {}},
       longer{{"users", 5, 9, 4, {}}, {{"user", 5}}, {}};
-  EXPECT_EQ(error_message_of([&] { require_fits(m, {{more}}); }), "no error");
-  EXPECT_NE(error_message_of([&] { require_fits(m, {{longer}}); }), "no error");
+  EXPECT_EQ(test::error_of([&] { require_fits(m, {{more}}); }), "no error");
+  EXPECT_NE(test::error_of([&] { require_fits(m, {{longer}}); }), "no error");
   m.sequence = 0;  // a saved model, from which a warm start needs only the values
-  EXPECT_EQ(error_message_of([&] { require_fits(m, {{longer}}); }), "no error");
+  EXPECT_EQ(test::error_of([&] { require_fits(m, {{longer}}); }), "no error");
 }
 
 TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
