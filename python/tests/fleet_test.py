@@ -392,7 +392,8 @@ def test_a_machine_with_other_data_cannot_take_over_after_a_restart(network, fle
     assert exit_codes(first) == [STOPPED]
     second = fleet.join(stale, "-n", str(nodes))
     fleet.wait_until(lambda: second.poll() is not None or notes("epochs-stale"))
-    assert second.poll() == 1 and "on stale differs" in log_of(fleet.home)
+    assert second.poll() == 1
+    fleet.wait_until(lambda: "on stale differs" in log_of(fleet.home))
     fleet.finish(fleet.add(b))
     assert has_lost_no_epoch(a, b)
 
@@ -579,7 +580,7 @@ def test_a_machine_that_does_not_help_leaves_after_its_trial_and_waits(network, 
 
 
 @pytest.mark.parametrize("end", ["vanishes", "leaves"])
-def test_a_standby_continues_from_the_checkpoint_without_the_only_member(network, fleet, end):
+def test_a_standby_continues_without_the_only_member(network, fleet, end):
     needs("tc")
     fleet.listen("cluster.admit=helpful", "checkpoint.every=1 s", IMPATIENT)
     agent = fleet.add(member := network.public("member"))
@@ -587,11 +588,15 @@ def test_a_standby_continues_from_the_checkpoint_without_the_only_member(network
     fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
     assert not notes("epochs-standby") and not fleet.events("nodes_changed")
     standby.shell("tc qdisc delete dev own root")
+    reached = int(notes("epochs-member")[-1])
     member.vanish() if end == "vanishes" else agent.terminate()
     fleet.wait_for_training(standby)
     fleet.finish(other_agent)
     assert int(notes("epochs-standby")[0]) > 1
-    assert "All nodes were started again" in (fleet.run / "report.html").read_text()
+    if end == "vanishes":
+        assert "All nodes were started again" in (fleet.run / "report.html").read_text()
+    else:  # from the member's state if it is admitted in time, otherwise from the last checkpoint
+        assert int(notes("epochs-standby")[0]) >= reached
 
 
 @pytest.mark.parametrize("mode", ["tables", "exact_steps"])
@@ -684,7 +689,8 @@ def test_a_job_begins_without_a_machine_that_is_not_ready(network, fleet, troubl
     fleet.wait_until(lambda: "1 of 2 nodes" in log_of(fleet.home))
     agents = [fleet.add(a, "-n", "2")]
     if trouble == "broken":
-        assert exit_codes(late) == [1] and "set aside" in log_of(fleet.home)
+        assert exit_codes(late) == [1]
+        fleet.wait_until(lambda: "set aside" in log_of(fleet.home))
     else:
         odd.shell("rm loading")
         fleet.wait_for_training(odd)
