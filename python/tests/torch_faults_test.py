@@ -3,8 +3,10 @@
 import contextlib
 import json
 import os
+import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -26,8 +28,19 @@ def launch(nodes, plan, *options, program=PROGRAM):
     try:
         Path("supervisor").write_text(str(supervisor.pid))
         return supervisor.wait(timeout=600), Path("output").read_text()
+    except subprocess.TimeoutExpired:
+        request_stack_traces()
+        pytest.fail("the job hangs:\n" + Path("output").read_text(), pytrace=False)
     finally:
         supervisor.kill()
+
+
+def request_stack_traces():
+    """The nodes and their loaders' processes print them to the job's output."""
+    for process in processes_in_this_folder():
+        if os.path.samefile(f"/proc/{process}/exe", sys.executable):
+            os.kill(int(process), signal.SIGRTMAX - 1)
+            time.sleep(1)  # so that they do not run into each other
 
 
 def events(kind):
