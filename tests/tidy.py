@@ -97,6 +97,7 @@ EXCEPTIONS = {
     "apps/models/list.cc": "the list of models: job/job_test.cc",
     "apps/models/model.cc": "one function that job/load_vectors_test.cc uses",
     "apps/models/predictor.cc": "needs saved models: cli/predict_test.cc",
+    "hemiola/agent/unnamed_launcher.cc": "with its attacker: launcher/hostile_peer_test.cc",
     "hemiola/average/groups/groups.cc":
         "tested in a job: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/member.cc":

@@ -12,6 +12,7 @@
 #include "hemiola/agent/local_ranks.h"
 #include "hemiola/agent/membership_server.h"
 #include "hemiola/agent/node_process.h"
+#include "hemiola/agent/unnamed_launcher.h"
 #include "hemiola/agent/uplink.h"
 #include "hemiola/agent/workspace.h"
 #include "hemiola/control/output.h"
@@ -43,7 +44,8 @@ class Agent {
   Agent(const AgentOptions& options, net::Listener gateway, net::Listener bridges, net::Fd parent)
       : options_(options),
         is_child_(parent),
-        uplink_(options.token, options.launcher, std::move(bridges)),
+        uplink_(options.token, net::SigningKey(random_secret()), options.launcher,
+                std::move(bridges)),
         gateway_(id_, options.token, std::move(gateway), folder_.path(),
                  [this](Message message) { send(std::move(message)); }) {
     if (is_child_) uplink_.use_parent(std::move(parent), now_);
@@ -134,6 +136,14 @@ class Agent {
         "change the result");
   }
 
+  void warn_of_overruling(const std::string& what) {
+    if (!overruled_.insert(what).second) return;
+    warn(fmt::format(
+        "the new launcher may not change {} on this machine, which has joined {}; to allow that, "
+        "start `hemiola join` again with the new address",
+        what, options_.launcher));
+  }
+
   void warn_of_starting_over() {
     const std::string copy = welcome_.is_new_run ? earlier_copy_of(welcome_) : "";
     if (copy.empty()) return;
@@ -169,9 +179,18 @@ class Agent {
   void serve_launcher() {
     for (Message& message : uplink_.serve(now_)) {
       const auto* welcome = std::get_if<Welcome>(&message);
-      if (welcome && refuses(*welcome)) return;
-      std::visit([this](auto& m) { on(m); }, message);
+      if (welcome && refuses(*welcome)) break;
+      // A scheduler's first task may fail before it has a run.
+      const bool is_expected = welcome || is_attached_ || fetching_ ||
+                               (!workspace_ && std::holds_alternative<Dismissal>(message));
+      if (is_expected) std::visit([this](auto& m) { on(m); }, message);
     }
+    if (!uplink_.is_open()) fetching_.reset();
+  }
+
+  // Until the first launcher has answered, the agent dials only the address that its user gave.
+  bool is_launcher_named() const {
+    return !dials_launcher() || !workspace_ || uplink_.launcher_key() == named_key_;
   }
 
   bool refuses(const Welcome& welcome) {
@@ -184,11 +203,17 @@ class Agent {
       throw Error("another job's launcher listens at " + options_.launcher +
                   "; choose another port with --listen");
     }
-    if (left_seats_.contains(welcome.seat)) {
+    if (left_keys_.contains(uplink_.launcher_key())) {
       return refuse("it has been replaced",
                     "another launcher has continued this run, so the one in " + welcome.run_folder +
                         " has an older state; this machine returns to it only if you start "
                         "`hemiola join` again");
+    }
+    if (!is_launcher_named() && copy_ && !copy_->is_complete()) {
+      return refuse("it may not send files",
+                    "this machine has only a part of the job's files, and takes the rest only from "
+                    "the launcher that it has joined; start `hemiola join` again with the address "
+                    "of the new one");
     }
     if (!workspace_ || welcome.run_id == welcome_.run_id) return false;
     return refuse(
@@ -196,13 +221,18 @@ class Agent {
         fmt::format("this machine belongs to an earlier run, and joins the new one only if you "
                     "start `hemiola join` again; to continue the earlier one, use --resume {} "
                     "at its launcher, or run this on this machine:\n  {}",
-                    welcome_.run_folder, launch_command(workspace_->path())));
+                    launchers_folder_, launch_command(workspace_->path())));
   }
 
   // Files must not change under running nodes.
   void on(const Welcome& welcome) {
     fetching_.reset();
-    if (!welcome.shared || !(options_.lacks_command || copy_) || !is_idle()) return attach(welcome);
+    if (!is_launcher_named()) {
+      if (welcome.shared && welcome_.shared && welcome.shared->hash != welcome_.shared->hash)
+        warn_of_overruling("the shared files");
+      return attach(welcome);
+    }
+    if (!welcome.shared || !(options_.lacks_command || copy_) || !is_idle()) return adopt(welcome);
     accept(welcome.shared->command);
     if (!copy_) copy_.emplace(welcome.job_name);
     fetching_ = welcome;
@@ -233,7 +263,7 @@ class Agent {
     if (!copy_->is_complete()) return;
     std::filesystem::current_path(copy_->path());
     ::setenv("PWD", copy_->path().c_str(), 1);
-    attach(*std::exchange(fetching_, std::nullopt));
+    adopt(*std::exchange(fetching_, std::nullopt));
   }
 
   // A line break could push the start of a command off the screen.
@@ -258,7 +288,8 @@ class Agent {
     throw Error("the command was not accepted; answer y, or join with --yes");
   }
 
-  void attach(const Welcome& welcome) {
+  // Of the named launcher.
+  void adopt(const Welcome& welcome) {
     if (welcome.mark.empty() && !is_child_) throw Error("the launcher runs only a local job");
     if (welcome.needs_command == options_.lacks_command) {
       throw Error(welcome.needs_command
@@ -268,16 +299,24 @@ class Agent {
     }
     if (welcome.needs_command && !copy_ && welcome.mark != welcome_.mark)
       warn_of_other_command(welcome);
-    if (workspace_ && welcome.seat != welcome_.seat) {
-      left_seats_.insert(welcome_.seat);
-      workspace_->forget_uploads();
-    }
     welcome_ = welcome;
+    named_key_ = uplink_.launcher_key();
     working_directory_ = std::filesystem::current_path();
     if (!workspace_) {
       workspace_.emplace(welcome, id_);
       if (!is_local_job()) warn_of_starting_over();
     }
+    attach(welcome);
+  }
+
+  void attach(const Welcome& welcome) {
+    const std::string earlier = std::exchange(attached_key_, uplink_.launcher_key());
+    if (!earlier.empty() && earlier != attached_key_) {
+      left_keys_.insert(earlier);
+      workspace_->forget_uploads();
+    }
+    welcome_.patience = welcome.patience;
+    launchers_folder_ = welcome.run_folder;
     workspace_->on_new_channel();
     gateway_.set_launcher_host(uplink_.launcher_host());
     gateway_.set_uses_tcp(welcome.uses_tcp);
@@ -293,8 +332,18 @@ class Agent {
     if (is_attached_) orders_ = orders;
   }
 
-  void on(const SavedAttempt& attempt) {
-    if (is_attached_) workspace_->keep(attempt);
+  // If this machine becomes the launcher, others may name it, and so trust what it has kept.
+  void on(SavedAttempt& attempt) {
+    if (!is_attached_) return;
+    attempt.startup = as_text(encode(permitted(attempt.startup)));
+    workspace_->keep(attempt);
+  }
+
+  StartupMessage permitted(const std::string& encoded) {
+    StartupMessage startup = decode_startup_message(Bytes::copy_of(encoded));
+    if (attached_key_ == named_key_) return startup;
+    for (const std::string& setting : restrict_to(welcome_, startup)) warn_of_overruling(setting);
+    return startup;
   }
 
   // A scheduler may end all tasks when one fails, so a task that was refused waits for the job's
@@ -478,17 +527,16 @@ class Agent {
 
   std::string copy_of_resumed() const { return workspace_->path() + "/" + kResumedCheckpoint; }
 
-  void keep_own_thread_count(Environment& variables) {
+  std::string thread_count(const std::string& jobs) {
     const std::string own = environment()[kThreadCountVariable];
-    const auto jobs = variables.find(kThreadCountVariable);
-    if (own.empty() || jobs == variables.end() || jobs->second == own) return;
+    if (own.empty() || own == jobs) return jobs;
     if (!std::exchange(has_warned_of_threads_, true)) {
       warn(fmt::format(
           "this machine keeps its OMP_NUM_THREADS={} instead of the job's {}; another number of "
           "threads may change the last bits of the result, so unset it if those matter",
-          own, jobs->second));
+          own, jobs));
     }
-    jobs->second = own;
+    return own;
   }
 
   // The launcher's paths mean nothing here.
@@ -509,17 +557,9 @@ class Agent {
         setting.text = std::filesystem::path(workspace_->path()) / setting.text;
     }
     flags.run_folder = workspace_->path();
-    // With variables such as LD_PRELOAD, a launcher could run its own code without consent.
-    std::erase_if(startup.environment, [](const auto& variable) {
-      return variable.first != kThreadCountVariable && !variable.first.starts_with("HEMIOLA_");
-    });
-    startup.environment[kAgentVariable] = request_socket_;
-    if (copy_) startup.environment["HEMIOLA_FOLDER_COPY"] = copy_->path();
-    keep_own_thread_count(startup.environment);
     if (!output_) return;
     if (!flags.events_file.empty()) flags.events_file = output_->events_file();
     flags.terminal = flags.colour = false;  // the launcher draws the progress bar
-    startup.environment["PYTHONUNBUFFERED"] = "1";
   }
 
   uint32_t local_rank_of(uint32_t slot) {
@@ -529,16 +569,30 @@ class Agent {
     return local_ranks_->of_slot(slot);
   }
 
+  // A launcher sends no variables, because with one such as LD_PRELOAD it could run its own code.
+  NodeCommand command_for(const StartupMessage& startup, uint32_t slot) {
+    const uint32_t rank = local_rank_of(slot);
+    NodeCommand command{options_.command,
+                        {{kAgentVariable, request_socket_},
+                         {"HEMIOLA_NODE", std::to_string(startup.place.self.value)},
+                         {kNodesVariable, std::to_string(startup.nodes)},
+                         {"HEMIOLA_RESTARTS", std::to_string(startup.restarts)},
+                         {"LOCAL_RANK", std::to_string(rank)},
+                         {"LOCAL_WORLD_SIZE", std::to_string(std::max(options_.slots, rank + 1))}}};
+    if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
+    if (!startup.thread_count.empty())
+      command.variables[kThreadCountVariable] = thread_count(startup.thread_count);
+    if (!output_) return command;
+    command.variables["PYTHONUNBUFFERED"] = "1";
+    command.output = output_->output_fd();
+    command.errors = output_->errors_fd();
+    return command;
+  }
+
   void start(Child& child, const Orders::Process& orders) try {
-    StartupMessage startup = decode_startup_message(Bytes::copy_of(orders.startup));
+    StartupMessage startup = permitted(orders.startup);
     adapt_to_this_machine(startup);
-    const uint32_t rank = local_rank_of(orders.slot);
-    startup.environment["LOCAL_RANK"] = std::to_string(rank);
-    startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(std::max(options_.slots, rank + 1));
-    const NodeCommand command =
-        output_ ? NodeCommand{options_.command, output_->output_fd(), output_->errors_fd()}
-                : NodeCommand{options_.command};
-    child.state = child.process.emplace(startup, command).state();
+    child.state = child.process.emplace(startup, command_for(startup, orders.slot)).state();
   } catch (const Error& error) {
     child.state = {.instance = orders.instance, .report = {.outcome = node_outcome(error)}};
   }
@@ -582,7 +636,7 @@ class Agent {
 
   void pass_on_output() {
     Printed printed = output_->take(
-        {{copy_of_resumed(), resumed_from_}, {workspace_->path(), welcome_.run_folder}});
+        {{copy_of_resumed(), resumed_from_}, {workspace_->path(), launchers_folder_}});
     if (!shares_log() || !is_attached_) {
       // The nodes may quote their peers.
       own_output_.write(safe_for_terminal(printed.output));
@@ -619,7 +673,7 @@ class Agent {
   const bool is_child_;
   // It is destroyed last, because the launcher takes a closed channel for the agent's end.
   Uplink uplink_;
-  const MachineId id_ = random_id();
+  const MachineId id_ = uplink_.self();
   const PrivateFolder folder_;
   const std::string store_socket_ = folder_.path() + "/store";
   const std::string request_socket_ = folder_.path() + "/agent";
@@ -628,10 +682,14 @@ class Agent {
 
   bool is_attached_ = false;  // the open channel has begun with a Welcome to this run
   Instant detached_at_ = now_;
-  Welcome welcome_{.patience = options_.patience};
-  std::optional<Orders> orders_;  // until they are obeyed
+  Welcome welcome_{.patience = options_.patience};  // of the named launcher
+  std::optional<Orders> orders_;                    // until they are obeyed
   std::string last_status_, last_error_, last_standby_, refused_mark_;
-  std::set<std::string> left_seats_;  // of launchers that another machine has replaced
+  // The public keys of the named launcher, of the latest one, and of those that it has replaced.
+  std::string named_key_, attached_key_;
+  std::set<std::string> left_keys_;
+  std::string launchers_folder_;     // of the latest one
+  std::set<std::string> overruled_;  // what the user was warned of
   uint64_t attempt_ = 0;
   Instant next_warning_;
   bool leads_ = false, is_leaving_ = false, is_refused_ = false, has_offered_to_launch_ = false;

@@ -7,6 +7,7 @@
 
 #include "hemiola/agent/agent.h"
 #include "hemiola/control/output.h"
+#include "hemiola/control/private_folder.h"
 #include "hemiola/control/scheduler.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"

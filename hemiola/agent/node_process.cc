@@ -98,7 +98,7 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
   // Each node is to take itself for the only one, and neither start DDP nor divide the data.
   ::unsetenv("RANK");
   ::setenv("WORLD_SIZE", "1", 1);
-  for (const auto& [name, value] : startup.environment) ::setenv(name.c_str(), value.c_str(), 1);
+  for (const auto& [name, value] : command.variables) ::setenv(name.c_str(), value.c_str(), 1);
   if (state_.user_program) prepare_user_program();
   exec_words(command.words);
   if (state_.node == 0 || !startup.place.on_one_machine) {

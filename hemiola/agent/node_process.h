@@ -22,6 +22,7 @@ namespace hemiola {
 
 struct NodeCommand {
   std::vector<std::string> words;  // the executable and its arguments
+  Environment variables;           // besides those of the agent
   int output = STDOUT_FILENO, errors = STDERR_FILENO;
 };
 

@@ -57,11 +57,12 @@ std::vector<Message> Uplink::serve(Instant now) {
     net::SocketAddress own;
     ::getsockname(result.fd.get(), own.get(), &own.size);
     if (!address_.empty()) own_host_ = net::Address::parse(own.text()).host;
-    channel_.emplace(std::move(result), now, !is_child_);
+    channel_.emplace(std::move(result), key_, now, !is_child_);
   }
   std::vector<Message> messages;
   if (!channel_) return messages;
   for (const Bytes& bytes : channel_->serve(now)) {
+    launcher_key_ = channel_->peer_key();
     auto message = decode_message(bytes);
     if (message) messages.push_back(std::move(*message));
     if (!message) channel_->fail("it sent an invalid message");

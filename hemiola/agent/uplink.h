@@ -11,8 +11,10 @@ namespace hemiola::fleet {
 class Uplink {
  public:
   // It dials `address` or, if that is empty, waits for bridges (launcher/hosts.h) at `bridges`.
-  Uplink(const std::string& token, std::string address, net::Listener bridges)
-      : address_(std::move(address)),
+  Uplink(const std::string& token, const net::SigningKey& key, std::string address,
+         net::Listener bridges)
+      : key_(key),
+        address_(std::move(address)),
         bridges_(std::move(bridges)),
         connector_(token, "", net::Listener::none()) {}
   // For the launcher's child, which has no other channel.
@@ -23,6 +25,10 @@ class Uplink {
   void watch(std::vector<pollfd>& fds) const;
   // Each channel begins with a Welcome.
   std::vector<Message> serve(Instant now);
+
+  MachineId self() const { return machine_with_key(key_.public_key()); }
+  // The public key of the launcher from which the last messages have come.
+  const std::string& launcher_key() const { return launcher_key_; }
 
   // The message is lost unless is_open().
   void send(const Bytes& message) {
@@ -42,6 +48,7 @@ class Uplink {
  private:
   void dial(Instant now);
 
+  const net::SigningKey key_;
   const std::string address_;
   std::set<std::string> successors_;
   Instant next_search_;
@@ -49,7 +56,7 @@ class Uplink {
   net::Connector connector_;
   std::optional<net::Channel> channel_;
   std::optional<Instant> next_dial_ = Instant{};  // unset while it dials
-  std::string error_, own_host_, launcher_host_;
+  std::string error_, own_host_, launcher_host_, launcher_key_;
   bool was_refused_ = false, is_child_ = false;
 };
 

@@ -262,6 +262,7 @@ void Workspace::finish(const std::string& error) {
 }
 
 IncomingFiles::Place Workspace::place_for(const Offer& offer) {
+  if (is_shared()) throw Error("this machine takes no files, because it sees the run's folder");
   require_inside(path_, offer);
   const fs::path folder = fs::path(path_) / offer.folder;
   const auto note_as_sent = [this, offer, folder] {

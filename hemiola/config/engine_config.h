@@ -37,6 +37,8 @@ struct EngineConfig {
   std::vector<Named> named;
   // Every setting as text, including defaults and the application's settings.
   std::vector<std::pair<std::string, std::string>> values;
+  // The keys of those that cannot name a file or a folder.
+  std::vector<std::string> pathless;
 
   bool has_named(std::string_view key) const {
     return std::ranges::any_of(named, [&](const Named& n) { return n.key == key; });

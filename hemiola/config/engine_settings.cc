@@ -130,8 +130,12 @@ void EngineSettings::complete(const Workload& workload) {
 
 void EngineSettings::record_values(Settings& all) {
   config_->values.clear();
+  config_->pathless.clear();
   for (const Setting& setting : all.all()) {
-    for (auto& value : setting.values()) config_->values.push_back(std::move(value));
+    for (auto& value : setting.values()) {
+      if (!setting.is_free_text()) config_->pathless.push_back(value.first);
+      config_->values.push_back(std::move(value));
+    }
   }
 }
 

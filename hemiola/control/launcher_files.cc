@@ -73,10 +73,14 @@ LauncherFiles::LauncherFiles(const std::string& run_folder)
     throw Error("the run in " + run_folder +
                 " is still running: wait until it has ended, or stop it");
   publish_file(folder_ + "/mark", mark_);
-  if (seat().empty()) publish_file(folder_ + "/seat", mark_);
+  if (!is_there(folder_ + "/key")) publish_file(folder_ + "/key", random_token());
 }
 
-std::string LauncherFiles::seat() const { return read_regular_file(folder_ + "/seat"); }
+net::SigningKey LauncherFiles::key() const {
+  const std::string path = folder_ + "/key";
+  ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
+  return net::SigningKey(read_secret_file(path));
+}
 
 std::string LauncherFiles::choose_token(const std::string& given) const {
   const std::string path = token_file(), hash_file = folder_ + "/token-hash";

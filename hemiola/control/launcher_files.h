@@ -1,11 +1,12 @@
-// The launcher's private files in the run's folder: a lock, the token if it has made one, and the
-// attempt that a restarted launcher takes over. They count only where they were made, so that a
-// stranger's run folder cannot bring its own token.
+// The launcher's private files in the run's folder: a lock, its key, the token if it has made one,
+// and the attempt that a restarted launcher takes over. They count only where they were made, so
+// that a stranger's run folder cannot bring its own token.
 #pragma once
 
 #include <functional>
 
 #include "hemiola/control/messages.h"
+#include "hemiola/net/signing_key.h"
 #include "hemiola/net/socket.h"
 #include "hemiola/unstable/storage/run_folder.h"
 
@@ -32,7 +33,7 @@ class LauncherFiles {
 
   const std::string& mark() const { return mark_; }
   // The same for all launchers that have used this folder, and so have the same files.
-  std::string seat() const;
+  net::SigningKey key() const;
   // Returns `given`, which replaces the stored token for good, or else the stored one, which it
   // makes if necessary. Throws Error if nodes may still be running with another.
   std::string choose_token(const std::string& given) const;

@@ -93,6 +93,12 @@ std::optional<Message> empty_message(size_t index, std::index_sequence<Index...>
 
 }  // namespace
 
+MachineId machine_with_key(const std::string& public_key) {
+  MachineId id = 0;
+  public_key.copy(reinterpret_cast<char*>(&id), sizeof id);
+  return id;
+}
+
 std::string address_of_nodes(const std::string& name, MachineId machine) {
   return fmt::format("{}/{:x}", name, machine);
 }

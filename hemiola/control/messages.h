@@ -17,7 +17,9 @@
 
 namespace hemiola::fleet {
 
-using MachineId = uint64_t;  // random, and new for each agent
+// It is part of the public key that an agent makes at its start, so no other can claim it.
+using MachineId = uint64_t;
+MachineId machine_with_key(const std::string& public_key);
 
 inline constexpr const char* kLauncherName = "launcher";  // see net::Connector
 
@@ -60,7 +62,6 @@ struct SharedJob {
 struct Welcome {
   std::string run_id, run_folder, working_directory;
   std::string mark;  // see sees_launcher_files(); empty in a local job
-  std::string seat;  // see LauncherFiles::seat()
   Duration patience;
   bool needs_command = false;  // the job is no built-in model
   uint64_t hash_of_arguments = 0;
@@ -71,10 +72,13 @@ struct Welcome {
   uint16_t port = 0;
   std::vector<std::string> job_words;
   std::optional<SharedJob> shared;
+  // For restrict_to(): the common fields of the start-up messages, and EngineConfig::pathless.
+  std::string startup;
+  std::vector<std::string> pathless_settings;
   auto fields() {
-    return std::tie(run_id, run_folder, working_directory, mark, seat, patience.ns, needs_command,
+    return std::tie(run_id, run_folder, working_directory, mark, patience.ns, needs_command,
                     hash_of_arguments, job_name, scheduler_job, is_new_run, uses_tcp, port,
-                    job_words, shared);
+                    job_words, shared, startup, pathless_settings);
   }
 };
 

@@ -8,7 +8,7 @@ namespace {
 TEST(FleetMessages, Only_a_whole_message_of_this_version_is_decoded) {
   const Membership membership{Generation{3}, {{NodeId{1}, "a/1", 2}}};
   const Message examples[] = {
-      Welcome{"id", "runs/a", "/home", "mark", "seat", seconds(1), true},
+      Welcome{"id", "runs/a", "/home", "mark", seconds(1), true},
       Status{.machine = 1, .probes = {{2, true}}, .processes = {{.instance = 3}}},
       Orders{1, membership, 2, {{2, 3, {"tcp:a:1"}}}, {{4, "startup", 'e', 15, true}}},
       Dismissal{1, "why"},

@@ -37,25 +37,41 @@ void remove_abandoned_folders(const std::string& parent) {
   }
 }
 
+[[noreturn]] void throw_cannot_make_folder(const std::string& parent) {
+  throw Error(fmt::format("cannot make a temporary folder in {}: {}", parent, errno_text(errno)));
+}
+
 }  // namespace
 
-// The folder has a hidden name until it is locked, so that no other process takes it for abandoned.
-PrivateFolder::PrivateFolder(const std::string& parent) {
+// The file gets its name when it is locked, so that no other process takes the folder for
+// abandoned.
+PrivateFolder::PrivateFolder(const std::string& parent)
+    : path_(parent + "/" + kFolderPrefix + "XXXXXX") {
   remove_abandoned_folders(parent);
-  std::string hidden = parent + "/." + kFolderPrefix + "XXXXXX";
-  if (!::mkdtemp(hidden.data())) {
-    throw Error(fmt::format("cannot make a temporary folder in {}: {}", parent, errno_text(errno)));
-  }
-  lock_fd_ = ::open((hidden + kLockFile).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  if (!::mkdtemp(path_.data())) throw_cannot_make_folder(parent);
+  const std::string draft = path_ + "/lock";
+  lock_fd_ = ::open(draft.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (lock_fd_ >= 0) ::flock(lock_fd_, LOCK_EX | LOCK_NB);
-  path_ = parent + "/" + hidden.substr(parent.size() + 2);
-  std::filesystem::rename(hidden, path_);
+  ::rename(draft.c_str(), (path_ + kLockFile).c_str());
 }
 
 PrivateFolder::~PrivateFolder() {
   std::error_code ignored;
   std::filesystem::remove_all(path_, ignored);
   if (lock_fd_ >= 0) ::close(lock_fd_);
+}
+
+std::string folder_of_user(const std::string& parent) {
+  for (uint64_t n = 0;; ++n) {
+    const std::string path = fmt::format("{}/{}{}{}", parent, kFolderPrefix, ::geteuid(),
+                                         n == 0 ? "" : fmt::format(".{}", n));
+    if (::mkdir(path.c_str(), S_IRWXU) == 0) return path;
+    if (errno != EEXIST) throw_cannot_make_folder(parent);
+    struct stat info {};
+    if (::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == ::geteuid() &&
+        (info.st_mode & (S_IRWXG | S_IRWXO)) == 0)
+      return path;
+  }
 }
 
 }  // namespace hemiola

@@ -21,4 +21,9 @@ class PrivateFolder {
   int lock_fd_ = -1;  // holds a lock on a file in the folder, which shows that the folder is in use
 };
 
+// The lasting folder in which the processes of this user meet. It is made if necessary, under the
+// first name that no other user has taken. $XDG_RUNTIME_DIR would depend on how a process was
+// started. Throws Error.
+std::string folder_of_user(const std::string& parent = "/tmp");
+
 }  // namespace hemiola

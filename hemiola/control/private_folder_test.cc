@@ -33,5 +33,17 @@ TEST(PrivateFolder, Creating_a_folder_removes_the_folder_of_a_killed_process) {
   EXPECT_TRUE(std::filesystem::exists(alive.path()));
 }
 
+TEST(FolderOfUser, Names_that_others_have_taken_are_passed_over) {
+  const test::TempFolder shared;
+  const std::string parent = shared.path("."), first = folder_of_user(parent);
+  std::filesystem::permissions(first, std::filesystem::perms::all);
+  const std::string second = folder_of_user(parent);
+  std::filesystem::rename(second, shared.path("elsewhere"));
+  std::filesystem::create_symlink(shared.path("elsewhere"), second);
+  const std::string third = folder_of_user(parent);
+  EXPECT_TRUE(first != second && third != first && third != second);
+  EXPECT_EQ(folder_of_user(parent), third);
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -76,17 +76,6 @@ std::string token_in_home(const std::string& home) {
   return read_secret_file(file);
 }
 
-// Refuses a symbolic link, and a folder that others can access.
-std::string folder_of_user() {
-  const std::string path = "/tmp/hemiola-" + std::to_string(::geteuid());
-  ::mkdir(path.c_str(), S_IRWXU);
-  struct stat info {};
-  if (::lstat(path.c_str(), &info) != 0 || !S_ISDIR(info.st_mode) || info.st_uid != ::geteuid() ||
-      (info.st_mode & (S_IRWXG | S_IRWXO)) != 0)
-    throw Error(path + " must be a folder that is private to this user; have it deleted");
-  return path;
-}
-
 std::string take_token(const std::string& file) {
   constexpr const char* kVariable = "HEMIOLA_TOKEN";
   const char* value = std::getenv(kVariable);

@@ -16,10 +16,6 @@ std::string read_secret_file(const std::string& file);
 // the variable, which scripts might log. Throws Error.
 std::string take_token(const std::string& file);
 
-// Creates this user's private folder in /tmp if necessary, and returns its path. $XDG_RUNTIME_DIR
-// would depend on how a process was started. Throws Error.
-std::string folder_of_user();
-
 // The token of this user's jobs under a scheduler, whose machines usually share the home folder.
 // The first caller makes it. Throws Error.
 std::string token_in_home(const std::string& home);

@@ -5,7 +5,6 @@
 #include <cerrno>
 
 #include "hemiola/control/run_identity.h"
-#include "hemiola/control/scheduler.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
 #include "hemiola/core/wire.h"
@@ -35,10 +34,11 @@ void read_exactly(int fd, void* into, size_t size) {
 StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
                                       const LaunchOptions& options) {
   StartupMessage common{config.named, flags, {}, config.cluster.nodes, !options.command.empty()};
+  std::erase_if(common.settings, [](const auto& s) { return s.key == "cluster.secret_file"; });
   common.place.on_one_machine = options.is_local();
   if (common.user_program && runs_python(options.command)) {
     const char* threads = std::getenv(kThreadCountVariable);
-    common.environment[kThreadCountVariable] = threads ? threads : "1";
+    common.thread_count = threads ? threads : "1";
   }
   return common;
 }
@@ -50,10 +50,7 @@ StartupMessage startup_message_for(StartupMessage startup, const NodePlace& plac
   startup.place.precedes_job = place.precedes_job;
   startup.place.instance = random_id();
   if (place.joins_later) startup.flags.faults.throwing_step = 0;
-  Environment& variables = startup.environment;
-  variables["HEMIOLA_NODE"] = std::to_string(place.self.value);
-  variables[kNodesVariable] = std::to_string(startup.nodes);
-  variables["HEMIOLA_RESTARTS"] = std::to_string(restarts);
+  startup.restarts = restarts;
   return startup;
 }
 
@@ -75,9 +72,8 @@ Bytes encode(const StartupMessage& startup) {
       .put(p.joins_later)
       .put(p.precedes_job)
       .put(p.instance);
-  w.put(startup.nodes).put(startup.user_program);
-  w.put(static_cast<uint32_t>(startup.environment.size()));
-  for (const auto& [name, value] : startup.environment) w.put_text(name).put_text(value);
+  w.put(startup.nodes).put(startup.user_program).put(startup.restarts);
+  w.put_text(startup.thread_count);
   return std::move(w).take();
 }
 
@@ -116,10 +112,8 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   startup.place.instance = r.get<uint64_t>();
   startup.nodes = r.get<uint32_t>();
   startup.user_program = r.get<bool>();
-  for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
-    const std::string name = r.get_text();
-    startup.environment[name] = r.get_text();
-  }
+  startup.restarts = r.get<uint32_t>();
+  startup.thread_count = r.get_text();
   if (!has_run || !r.finished()) throw Error(kMalformedMessage);
   return startup;
 }

@@ -27,7 +27,8 @@ struct StartupMessage {
 
   // These are needed to start the process, which its agent does.
   bool user_program = false;
-  Environment environment;
+  uint32_t restarts = 0;
+  std::string thread_count = {};  // for kThreadCountVariable; empty: it is left alone
 };
 
 // The fields that all processes of an attempt share, except for those of `place`.

@@ -12,7 +12,8 @@ StartupMessage example() {
   startup.settings = {{"sync.scheme", "ssp(3)", "job.toml:3"}, {"cluster.nodes", "3", "--nodes"}};
   startup.nodes = 3;
   startup.user_program = true;
-  startup.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
+  startup.restarts = 5;
+  startup.thread_count = "4";
   startup.flags.run_folder = "runs/x";
   startup.flags.run_id = "0a1b2c3d";
   startup.flags.quiet = true;
@@ -44,7 +45,8 @@ TEST(StartupMessage, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.settings[0].where, "job.toml:3");
   EXPECT_EQ(decoded.nodes, 3U);
   EXPECT_TRUE(decoded.user_program);
-  EXPECT_EQ(decoded.environment, startup.environment);
+  EXPECT_EQ(decoded.restarts, 5U);
+  EXPECT_EQ(decoded.thread_count, "4");
   EXPECT_EQ(decoded.flags.run_folder, "runs/x");
   EXPECT_EQ(decoded.flags.run_id, "0a1b2c3d");
   EXPECT_TRUE(decoded.flags.quiet);

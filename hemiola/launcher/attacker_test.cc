@@ -67,7 +67,9 @@ struct LauncherAndAgent : Victims {
   void step() override {
     for (auto& result : connector.serve({})) {
       auto& channel = channels[result.dialled];
-      if (result.fd) channel.emplace(std::move(result), Instant{}).send(Bytes::copy_of(kPrivate));
+      if (result.fd)
+        channel.emplace(std::move(result), net::SigningKey("key"), Instant{})
+            .send(Bytes::copy_of(kPrivate));
     }
     for (const uint32_t end : {kAcceptor, kDialler}) {
       if (!channels[end]) continue;

@@ -64,8 +64,9 @@ net::Address listening_address(const LaunchOptions& options) {
   return address;
 }
 
-Fleet::Connection::Connection(net::Connector::Result result, bool is_child, Instant now)
-    : id(random_id()), address(result.address), channel(std::move(result), now, !is_child) {}
+Fleet::Connection::Connection(net::Connector::Result result, const net::SigningKey& key,
+                              bool is_child, Instant now)
+    : id(random_id()), address(result.address), channel(std::move(result), key, now, !is_child) {}
 
 Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
              Start start)
@@ -74,6 +75,7 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       files_(options.is_local() ? std::nullopt
                                 : std::optional<LauncherFiles>(std::in_place, flags.run_folder)),
       token_(files_ ? files_->choose_token(start.token) : random_token()),
+      key_(files_ ? files_->key() : net::SigningKey(random_secret())),
       inherited_(files_ ? attempt_to_inherit(*files_, start.copy) : SavedAttempt()),
       has_predecessor_(!start.copy.empty() || inherited_.id != 0),
       started_at_(steady_now()),
@@ -109,7 +111,6 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .run_folder = flags.run_folder,
           .working_directory = std::filesystem::current_path(),
           .mark = files_ ? files_->mark() : "",
-          .seat = files_ ? files_->seat() : "",
           .patience = config_.cluster.patience,
           .needs_command = !options_.command.empty(),
           .hash_of_arguments = hash_of_arguments(options_.command),
@@ -119,7 +120,9 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .uses_tcp = config_.connections.tcp,
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
           .job_words = options_.job_words,
-          .shared = shared_ ? std::optional(shared_->job()) : std::nullopt};
+          .shared = shared_ ? std::optional(shared_->job()) : std::nullopt,
+          .startup = as_text(encode(common_startup_message(config_, flags, options_))),
+          .pathless_settings = config_.pathless};
 }
 
 void Fleet::print_how_to_join(bool was_token_given) const {
@@ -479,7 +482,8 @@ bool Fleet::serve(Connection& from, Instant now) {
 
 void Fleet::on_connection(net::Connector::Result result, Instant now) {
   const bool is_child = hosts_.is_child(hosts_.host_at(result.address));
-  if (result.fd) return connections_.emplace_back(std::move(result), is_child, now).send(welcome_);
+  if (result.fd)
+    return connections_.emplace_back(std::move(result), key_, is_child, now).send(welcome_);
   on_closed(result.address, now);
   if (result.refusal == net::Refusal::none || now < next_refusal_notice_) return;
   next_refusal_notice_ = now + kRefusalNoticeInterval;
@@ -530,7 +534,9 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
 
 // Behind a NAT that forwards all ports, as in clouds, a machine does not know its public address.
 void Fleet::on_status(Connection& from, Status status, Instant now) try {
-  if (status.machine == 0 || status.slots > kMaxSlots) throw Error("it sent an invalid status");
+  if (status.machine == 0 || status.machine != machine_with_key(from.channel.peer_key()) ||
+      status.slots > kMaxSlots)
+    throw Error("it sent an invalid status");
   status.name = replace_control_characters(status.name);
   const size_t host = hosts_.host_at(from.address);
   std::vector<std::string> addresses;

@@ -52,7 +52,8 @@ class Fleet {
 
  private:
   struct Connection {
-    Connection(net::Connector::Result result, bool is_child, Instant now);
+    Connection(net::Connector::Result result, const net::SigningKey& key, bool is_child,
+               Instant now);
     void send(Message message) { channel.send(encode_message(std::move(message))); }
     void send(Segment segment) { relayed.push(std::move(segment)); }
 
@@ -102,6 +103,7 @@ class Fleet {
   const LaunchOptions& options_;
   std::optional<LauncherFiles> files_;  // none in a local job, which no launcher can take over
   const std::string token_;
+  const net::SigningKey key_;
   const SavedAttempt inherited_;
   const bool has_predecessor_;
   const Instant started_at_;

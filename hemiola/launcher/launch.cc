@@ -94,7 +94,7 @@ void dismiss_tasks(const EngineConfig& config, const LaunchOptions& options,
        ::usleep(10'000)) {
     for (auto& result : connector.serve(steady_now())) {
       if (!result.fd) continue;
-      channels.emplace_back(std::move(result), steady_now())
+      channels.emplace_back(std::move(result), net::SigningKey(random_secret()), steady_now())
           .send(fleet::encode_message(fleet::Dismissal{exit_code, "", true}));
     }
     for (net::Channel& channel : channels) channel.serve(steady_now());

@@ -100,7 +100,8 @@ TEST_F(Connectors, A_flood_of_idle_connections_is_bounded_and_keeps_nobody_out) 
 TEST_F(Connectors, A_channel_keeps_the_order_of_messages_and_fails_only_without_heartbeats) {
   connect();
   Instant now;
-  Channel one(std::move(dialled_), now), other(std::move(accepted_), now);
+  Channel one(std::move(dialled_), SigningKey("one"), now),
+      other(std::move(accepted_), SigningKey("other"), now);
   const std::vector<std::string> sent = {"first", std::string(1 << 20, 'x'), "last"};
   for (const std::string& text : sent) one.send(Bytes::copy_of(text));
   EXPECT_TRUE(one.is_congested());
@@ -115,6 +116,8 @@ TEST_F(Connectors, A_channel_keeps_the_order_of_messages_and_fails_only_without_
   }
   EXPECT_TRUE(received == sent);
   EXPECT_EQ(one.error() + other.error(), "");
+  EXPECT_EQ(one.peer_key(), SigningKey("other").public_key());
+  EXPECT_EQ(other.peer_key(), SigningKey("one").public_key());
   repeat_until([&] {
     one.serve(one.last_heard() + Channel::kSilenceLimit);
     return !one.error().empty();
@@ -124,7 +127,8 @@ TEST_F(Connectors, A_channel_keeps_the_order_of_messages_and_fails_only_without_
 TEST_F(Connectors, Whoever_takes_over_a_connection_without_its_key_gets_no_message) {
   connect();
   accepted_.key = {};
-  Channel one(std::move(dialled_), {}), other(std::move(accepted_), {});
+  Channel one(std::move(dialled_), SigningKey("one"), {}),
+      other(std::move(accepted_), SigningKey("other"), {});
   one.send(Bytes::copy_of(std::string("secret")));
   repeat_until([&] {
     one.serve({});

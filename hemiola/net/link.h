@@ -40,6 +40,7 @@ class Link {
   Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes, std::unique_ptr<TlsSession> tls);
 
   bool ready() const { return !tls_ || tls_->ready(); }
+  const TlsSession* tls() const { return tls_.get(); }
 
   // Queues a message for flush().
   void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {},

@@ -157,6 +157,14 @@ TlsSession::Status TlsSession::continue_handshake() {
   return ready_ ? Status::done : Status::broken;
 }
 
+std::string TlsSession::exported_secret(std::string_view label) const {
+  std::string secret(32, '\0');
+  require_openssl_memory(
+      SSL_export_keying_material(ssl_.get(), reinterpret_cast<uint8_t*>(secret.data()),
+                                 secret.size(), label.data(), label.size(), nullptr, 0, 0) == 1);
+  return secret;
+}
+
 TlsSession::Status TlsSession::write(std::span<const std::byte> plain) {
   constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
   // The buffer would otherwise be copied for each record.

@@ -46,6 +46,9 @@ class TlsSession {
   // `blocked` means that more bytes must be sent or received first.
   Status continue_handshake();
   bool ready() const { return ready_; }
+  // 32 bytes that only the two ends have (RFC 8446, 7.5). Someone between them who knows the
+  // pre-shared key has other ones with each. REQUIRES: ready().
+  std::string exported_secret(std::string_view label) const;
 
   // Encrypts all of `plain` into outgoing(). It is never `blocked`.
   Status write(std::span<const std::byte> plain);

@@ -62,6 +62,8 @@ class Setting {
   const std::vector<std::string>& words() const { return words_; }
   Kind kind() const { return kind_; }
   Path names() const { return path_; }  // whether the value names files
+  // Whether it takes any text. Only such a value can contain a path.
+  bool is_free_text() const { return std::holds_alternative<std::string*>(place_); }
 
   // The current value as it would be written after key=, such as "3", "auto" or "ssp(3)".
   // REQUIRES: kind() is not `table`; use values() for that.

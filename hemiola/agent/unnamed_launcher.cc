@@ -1,0 +1,56 @@
+#include "hemiola/agent/unnamed_launcher.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "hemiola/control/uploads.h"
+#include "hemiola/unstable/storage/checkpoint_folder.h"
+
+namespace hemiola::fleet {
+namespace {
+
+// Whether it names one file that the launcher has sent. A comma would begin another path.
+bool is_sent_input(const NamedSetting& setting) {
+  const std::filesystem::path path = setting.text;
+  return setting.where == kCopiedInput && path.lexically_normal() == path &&
+         path.parent_path().parent_path() == kInputsFolder &&
+         setting.text.find(',') == std::string::npos;
+}
+
+}  // namespace
+
+std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup) {
+  const StartupMessage original = decode_startup_message(Bytes::copy_of(named.startup));
+  const auto may_change = [&](const NamedSetting& setting) {
+    return std::ranges::count(named.pathless_settings, setting.key) > 0;
+  };
+  std::vector<NamedSetting> settings;
+  std::set<std::string> overruled;
+  std::ranges::remove_copy_if(original.settings, std::back_inserter(settings), may_change);
+  for (const NamedSetting& setting : startup.settings) {
+    const auto is_same = [&](const NamedSetting& other) {
+      return other.key == setting.key && other.text == setting.text;
+    };
+    if (setting.where == kCopiedInput ? is_sent_input(setting) : may_change(setting)) {
+      settings.push_back(setting);
+    } else if (std::ranges::none_of(original.settings, is_same)) {
+      overruled.insert(setting.key);
+    }
+  }
+  startup.settings = std::move(settings);
+  startup.user_program = original.user_program;
+  startup.thread_count = original.thread_count;
+  startup.place.on_one_machine = original.place.on_one_machine;
+  Flags& flags = startup.flags;
+  flags.run_folder = original.flags.run_folder;
+  flags.run_id = original.flags.run_id;
+  flags.events_file = original.flags.events_file;
+  if (flags.resume) {  // node 0 sends any file below this path to its peers
+    flags.resume.path = flags.resume.number == 0 ? original.flags.resume.path
+                                                 : original.flags.run_folder + "/checkpoints/" +
+                                                       checkpoint_name(flags.resume.number);
+  }
+  return overruled;
+}
+
+}  // namespace hemiola::fleet

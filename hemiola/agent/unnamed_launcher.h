@@ -1,0 +1,19 @@
+// What a launcher may order if the machine's user has not named it.
+//
+// An agent that has lost its launcher also dials its peers, of which any may pose as a successor.
+// The *named* launcher is the one whose key the agent has found at the user's address. Any other
+// may continue the job, but the command, the files, the variables and the paths stay as they were.
+#pragma once
+
+#include <set>
+
+#include "hemiola/control/messages.h"
+#include "hemiola/control/startup_message.h"
+
+namespace hemiola::fleet {
+
+// Replaces whatever in `startup` could choose a variable or a path by what the named launcher has
+// chosen. Returns the names of the settings that it has overruled. Throws Error.
+std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup);
+
+}  // namespace hemiola::fleet
