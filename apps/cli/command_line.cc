@@ -509,8 +509,14 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   add_out(*run, command, "runs/NAME/N, with the next run number N");
   run->add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
   add_launch_options(*run, command, raw);
-  run->add_flag("--share", command.launching.shares_folder,
-                "send the command and this folder to the other machines, which then need neither");
+  CLI::Option* share = run->add_flag(
+      "--share", command.launching.shares_folder,
+      "send the command and this folder to the other machines, which then need neither");
+  run->add_option("--include", command.launching.included,
+                  "also share this file or folder, although git ignores it; may be repeated")
+      ->allow_extra_args(false)
+      ->needs(share)
+      ->type_name("PATH");
   run->footer(
       "Write the options and any key=value settings first, then the program and its arguments:\n"
       "  hemiola run -n 4 checkpoint.every=5min python train.py --lr 0.001");

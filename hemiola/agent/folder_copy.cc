@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +20,10 @@
 namespace hemiola::fleet {
 namespace {
 
+constexpr const char* kCopiesFolder = "runs/.shared";
+constexpr const char* kListingEnding = ".listing";
+constexpr uint32_t kModeBits = 0777;
+
 void require_valid_snapshot(bool is_valid) {
   if (!is_valid) throw Error("the files that the launcher shares are damaged or too large");
 }
@@ -34,12 +39,27 @@ void write_all(const net::Fd& file, std::string_view bytes, const std::string& p
 
 }  // namespace
 
+bool is_shareable(const std::string& relative_path) {
+  return ("/" + relative_path).find("/.") == std::string::npos &&
+         !(relative_path + "/").starts_with("runs/");
+}
+
+uint32_t mode_of(const std::string& path) {
+  return static_cast<uint32_t>(std::filesystem::status(path).permissions()) & kModeBits;
+}
+
+std::optional<Listing> listing_of_copy(const std::string& folder) {
+  if (!folder_of(folder).ends_with(kCopiesFolder)) return std::nullopt;
+  return decode_as<Listing>(read_regular_file(folder + kListingEnding));
+}
+
 FolderCopy::FolderCopy(const std::string& job_name) {
   std::tie(path_, lock_) =
-      lock_numbered_folder(std::filesystem::absolute("runs/.shared"),
+      lock_numbered_folder(std::filesystem::absolute(kCopiesFolder),
                            [&](int n) { return fmt::format("{}-{}", as_file_name(job_name), n); });
   lock_path_ = path_ + ".lock";
   make_folders(path_, disk());
+  ::chmod(path_.c_str(), S_IRWXU);
 }
 
 std::optional<Fetch> FolderCopy::on_new_channel(const SharedJob& job, const std::string& run_id) {
@@ -81,7 +101,7 @@ std::optional<Fetch> FolderCopy::on(const Chunk& chunk) {
 }
 
 void FolderCopy::require_safe(const Listing::File& file) const {
-  if (("/" + file.path).find("/.") != file.path.npos || (file.path + "/").starts_with("runs/"))
+  if (!is_shareable(file.path))
     throw Error("the launcher shares " + shown(file.path) + ", which is no permitted path");
   const std::filesystem::path path = file.path;
   require_inside(path_, {.folder = path.parent_path(), .files = {{path.filename()}}});
@@ -126,6 +146,7 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
       read_regular_file(lock_path_) != version_ && set_aside_all_but(*listing);
   std::ignore = ::ftruncate(lock_.get(), 0);
   write_all(lock_, version_, lock_path_);
+  publish_file(path_ + kListingEnding, encoded_listing);
 
   uint64_t offset = 0, missing_bytes = 0;
   for (const Listing::File& file : listing->files) {
@@ -134,7 +155,7 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
     const std::string path = path_ + "/" + file.path;
     const bool is_same = is_regular_file(path) &&
                          hash_bytes(read_regular_file(path)) == file.hash &&
-                         (::access(path.c_str(), X_OK) == 0) == file.is_executable;
+                         mode_of(path) == file.mode;
     const uint64_t start = std::exchange(offset, offset + file.bytes);
     if (is_same) continue;
     missing_bytes += file.bytes;
@@ -156,9 +177,9 @@ void FolderCopy::write(const Listing::File& file, const std::string& content) co
   std::error_code ignored;
   std::filesystem::create_directories(folder_of(path), ignored);
   ::unlink(path.c_str());
-  write_all(net::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-                           file.is_executable ? 0777 : 0666)),
-            content, file.path);
+  const net::Fd out(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR));
+  write_all(out, content, file.path);
+  ::fchmod(out.get(), (file.mode & kModeBits) | S_IRUSR);
 }
 
 }  // namespace hemiola::fleet

@@ -10,10 +10,17 @@
 
 namespace hemiola::fleet {
 
+// Hidden files would include those that other programs obey, such as .git/config.
+bool is_shareable(const std::string& relative_path);
+// The nine bits of its permissions.
+uint32_t mode_of(const std::string& path);
+// What was shared, if `folder` is a FolderCopy.
+std::optional<Listing> listing_of_copy(const std::string& folder);
+
 // All methods throw Error.
 class FolderCopy {
  public:
-  // Locks a folder in runs/.shared.
+  // Locks a folder in runs/.shared. It is private, because the files keep their modes.
   explicit FolderCopy(const std::string& job_name);
 
   const std::string& path() const { return path_; }

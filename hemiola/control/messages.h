@@ -33,8 +33,8 @@ struct Listing {
   struct File {
     std::string path;
     uint64_t bytes = 0, hash = 0;
-    bool is_executable = false;
-    auto fields() { return std::tie(path, bytes, hash, is_executable); }
+    uint32_t mode = 0;  // see mode_of()
+    auto fields() { return std::tie(path, bytes, hash, mode); }
   };
   std::vector<File> files;
   auto fields() { return std::tie(files); }

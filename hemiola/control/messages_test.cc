@@ -21,7 +21,7 @@ TEST(FleetMessages, Only_a_whole_message_of_this_version_is_decoded) {
       Answer{1, true, "error"},
       SavedAttempt{1, "startup", 2, membership, {{3, "host"}}},
       HostSetup{"token", "key", "name"},
-      Listing{{{"a/b", 1, 2, true}}},
+      Listing{{{"a/b", 1, 2, 0644}}},
       Fetch{{{1, 2}}},
       Departure{},
       JobProgress{{.loss = 0.5, .step = 3}, true, {{1, 0.5, 1e6, "why"}}}};

@@ -83,7 +83,12 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       connector_(
           token_, kLauncherName,
           address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
-      shared_(share_folder()),
+      packed_(options.shares_folder ? pack_working_folder(files_->pack_file(), options.included,
+                                                          token_, !inherited_.processes.empty())
+                                    : PackNotices()),
+      shared_(options.shares_folder
+                  ? std::optional<SharedFolder>(std::in_place, files_->pack_file(), options.command)
+                  : std::nullopt),
       welcome_(make_welcome(flags)),
       hosts_(options, options.own_nodes.value_or(config.cluster.nodes), token_, flags.run_id,
              address_.host),
@@ -91,19 +96,14 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       results_(config, flags, std::move(start.progress_of)),
       console_(flags) {
   raise_limit_of_open_files();
+  if (shared_) print_notice(packed_.summary);
+  roster_.set_reminder(packed_.reminder);
   if (files_) files_->save(roster_.to_save());
   if (!options.task && !options.listen.empty()) print_how_to_join(!start.token.empty());
   if (options.task && !is_open_to_machines() && !flags.quiet)
     notice(fmt::format("{} has started {} tasks; the first one listens on port {}",
                        options.task->scheduler, options.task->size, connector_.port()));
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
-}
-
-std::optional<SharedFolder> Fleet::share_folder() const {
-  if (!options_.shares_folder) return std::nullopt;
-  const std::string pack = files_->pack_file();
-  print_notice(pack_working_folder(pack, token_, !inherited_.processes.empty()));
-  return std::optional<SharedFolder>(std::in_place, pack, options_.command);
 }
 
 Welcome Fleet::make_welcome(const Flags& flags) const {
@@ -336,6 +336,8 @@ void Fleet::close(int exit_code) {
   }
   if (files_) files_->close(exit_code == kDoneStatus);
   console_.drain();
+  if (exit_code == kFailedStatus && has_shared_ && !packed_.reminder.empty())
+    print_notice("the job has failed" + packed_.reminder);
   if (const std::string files = welcome_.run_folder + "/files"; files_ && is_there(files))
     print_notice("what the program has saved on other machines is in " + files);
 }
@@ -511,6 +513,7 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
   } else if (const auto* printed = std::get_if<Printed>(&message)) {
     console_.print(*printed, files_ ? roster_.label_of(from.machine) : "");
   } else if (const auto* fetch = std::get_if<Fetch>(&message); fetch && shared_) {
+    has_shared_ = true;
     from.to_share.assign(fetch->ranges.begin(), fetch->ranges.end());
   } else if (from.machine == 0) {
     from.channel.fail("it has not said who it is");

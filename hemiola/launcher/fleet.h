@@ -73,7 +73,6 @@ class Fleet {
     return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
   }
   bool awaits_tasks();
-  std::optional<SharedFolder> share_folder() const;
   void follow_progress();
   // Returns true if there may be more to send at once.
   bool send_bulk(Connection& to);
@@ -109,6 +108,7 @@ class Fleet {
   const Instant started_at_;
   const net::Address address_;  // at which it listens, if it does
   net::Connector connector_;
+  const PackNotices packed_;
   const std::optional<SharedFolder> shared_;
   const Welcome welcome_;
   Hosts hosts_;
@@ -124,7 +124,8 @@ class Fleet {
   Instant next_refusal_notice_;
   std::optional<Instant> paused_since_;  // the end of the last attempt that had begun
 
-  bool has_begun_ = false;  // an attempt
+  bool has_begun_ = false;   // an attempt
+  bool has_shared_ = false;  // with some machine
   std::optional<Instant> lacks_machines_since_;
   // These outlast the channels.
   std::map<MachineId, IncomingFiles> uploads_;

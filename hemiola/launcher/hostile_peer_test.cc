@@ -48,7 +48,7 @@ class ScriptedLauncher {
     folder_.write("train.sh", "echo file=" + name + " word=$1 variable=$OMP_NUM_THREADS > .ran\n" +
                                   "mv .ran $HEMIOLA_NODE.ran");
     fs::current_path(folder_.path(""));
-    pack_working_folder(".pack", kToken, false);
+    pack_working_folder(".pack", {}, kToken, false);
     shared_.emplace(".pack", std::vector<std::string>{"sh", "train.sh", name});
     startup_.user_program = true;
     startup_.thread_count = name;

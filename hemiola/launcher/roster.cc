@@ -27,6 +27,8 @@ const ProcessState* process_in(const Status& status, uint64_t instance) {
   return found == status.processes.end() ? nullptr : &*found;
 }
 
+std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
+
 void end_unseen(ProcessState& state) {
   if (!std::exchange(state.running, false)) return;
   state.lost_with_machine = true;
@@ -323,10 +325,11 @@ void Roster::admit_if_tested(Machine& machine) {
   }
 }
 
-void Roster::refuse(MachineId machine, const std::string& problem) {
+void Roster::refuse(MachineId machine, const std::string& problem, const std::string& advice) {
   if (!has(machine)) return;
-  notices_.push_back(fmt::format("refused {}: {}", label_of(machine), problem));
-  dismissals_[machine] = {kFailedStatus, problem + "; this machine is left out of the job"};
+  notices_.push_back(fmt::format("refused {}: {}{}", label_of(machine), problem, advice));
+  dismissals_[machine] = {kFailedStatus,
+                          problem + "; this machine is left out of the job" + advice};
   remove(machine);
 }
 
@@ -407,7 +410,7 @@ void Roster::remove(MachineId machine) {
                      was_refused                     ? MachineState::refused
                      : status_of(machine).is_leaving ? MachineState::left
                                                      : MachineState::lost,
-                     was_refused ? dismissal->second.reason : ""});
+                     was_refused ? first_line(dismissal->second.reason) : ""});
     if (gone_.size() > kMostGoneMachines) gone_.erase(gone_.begin());
   }
   machines_.erase(machine);
@@ -622,7 +625,7 @@ void Roster::set_aside(const Process& p, const std::string& problem) {
   if (nodes_on(slot.machine) > 0 && !is_faulty) return notices_.push_back(problem);
   const Status status = status_of(slot.machine);
   if (is_faulty) faulty_.push_back(status);
-  refuse(slot.machine, problem);
+  refuse(slot.machine, problem, is_faulty ? "" : reminder_);
   if (p.state.reported(ErrorCode::differs) && different_.insert(status.name).second &&
       different_.size() > 1) {
     notices_.push_back(fmt::format(
@@ -656,7 +659,7 @@ bool Roster::refuse_broken_machines() {
         return !failed_starts_.contains(id);
       });
   if (!has_worked || membership_.nodes() > 0) return false;
-  for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem);
+  for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem, reminder_);
   return !failed_starts_.empty();
 }
 

@@ -44,7 +44,9 @@ class Roster {
                  size_t order, Instant now);
   void on_heard(MachineId machine, Instant now);
   void on_proposal(const Proposal& proposal, Instant now);
-  void refuse(MachineId machine, const std::string& problem);
+  void refuse(MachineId machine, const std::string& problem, const std::string& advice = "");
+  // The advice for a machine whose program fails or differs.
+  void set_reminder(std::string text) { reminder_ = std::move(text); }
   // Its agent is known to have ended.
   void remove(MachineId machine);
   void update(Instant now);
@@ -174,6 +176,7 @@ class Roster {
   std::map<MachineId, Machine> machines_;
   std::vector<MachineStatus> gone_;  // the latest ones
   std::vector<std::string> notices_;
+  std::string reminder_;
   std::vector<Status> faulty_;
   std::set<std::string> different_;  // the machines that were refused for that, by name
   std::map<MachineId, Dismissal> dismissals_;

@@ -2,23 +2,17 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <map>
-#include <sstream>
 
-#include "hemiola/control/scheduler.h"
-#include "hemiola/launcher/ignore_rules.h"
+#include "hemiola/agent/folder_copy.h"
+#include "hemiola/launcher/shared_files.h"
 #include "hemiola/unstable/core/hash.h"
-#include "hemiola/unstable/core/text/human.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
-#include "hemiola/unstable/storage/run_files.h"
-#include "hemiola/unstable/storage/run_folder.h"
 
 // The pack ends with the PackRange of its Listing.
 
@@ -28,174 +22,77 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr uint64_t kPackChunkBytes = 64 << 10;
-constexpr size_t kShownNames = 6;
-
-std::string first_few(std::vector<std::string> names) {
-  if (names.size() > kShownNames) {
-    names[kShownNames - 1] = fmt::format("{} more", names.size() - kShownNames + 1);
-    names.resize(kShownNames);
-  }
-  return fmt::format("{}", fmt::join(names, ", "));
-}
-
-std::string text_behind_links(const fs::path& file) {
-  std::error_code is_absent;
-  return read_regular_file(fs::canonical(file, is_absent));
-}
-
-// git's setting core.excludesFile, if the user's own configuration has it, or else its default.
-fs::path users_ignore_file() {
-  Environment variables = environment();
-  const fs::path home = variables["HOME"], given = variables["XDG_CONFIG_HOME"];
-  const fs::path folder = (given.empty() ? home / ".config" : given) / "git";
-  std::string path = folder / "ignore";
-  for (const fs::path& file : {folder / "config", home / ".gitconfig"}) {
-    std::istringstream lines(text_behind_links(file));
-    for (std::string line; std::getline(lines >> std::ws, line);) {
-      constexpr std::string_view kKey = "excludesfile";
-      if (::strncasecmp(line.c_str(), kKey.data(), kKey.size()) != 0) continue;
-      path = line.erase(0, line.find_first_not_of(" \t=\"", kKey.size()));
-      path.erase(path.find_last_not_of(" \t\r\"") + 1);
-    }
-  }
-  return path.starts_with("~/") ? home / path.substr(2) : fs::path(path);
-}
-
-// The user's rules, and if `folder` is in a repository, those from its root to the folder's parent.
-IgnoreRules rules_above(const fs::path& folder) {
-  std::vector<fs::path> above;
-  fs::path root = folder;
-  while (!is_there(root / ".git") && root != root.root_path())
-    above.insert(above.begin(), root = root.parent_path());
-  if (!is_there(root / ".git")) {
-    root = folder;
-    above.clear();
-  }
-  IgnoreRules rules;
-  rules.add(root, text_behind_links(users_ignore_file()));
-  rules.add(root, text_behind_links(root / ".git/info/exclude"));
-  for (const fs::path& one : above) rules.add(one, read_regular_file(one / ".gitignore"));
-  return rules;
-}
 
 using Hashes = std::map<std::string, uint64_t>;  // by path
 
-class FolderWalk {
- public:
-  // If `earlier` is set, only its paths count.
-  explicit FolderWalk(const std::optional<Hashes>& earlier) : earlier_(earlier) {
-    visit(root_, rules_above(root_));
-  }
+Hashes hashes_in(const std::string& pack) {
+  const SharedFolder folder(pack, {});
+  Hashes hashes;
+  for (const Listing::File& file : folder.listing().files) hashes[file.path] = file.hash;
+  return hashes;
+}
 
-  // The entries of the working folder, the largest first.
-  std::string summary() const {
-    std::map<std::string, uint64_t> sums;
-    for (const Listing::File& file : files) {
-      const size_t slash = file.path.find('/');
-      sums[file.path.substr(0, slash == file.path.npos ? slash : slash + 1)] += file.bytes;
-    }
-    std::vector<std::string> names;
-    for (const auto& [name, sum] : sums) names.push_back(name);
-    std::ranges::stable_sort(names, std::greater(), [&](const auto& name) { return sums[name]; });
-    for (std::string& name : names) name += " (" + human_bytes(sums[name]) + ")";
-    return first_few(names);
-  }
+bool has_token(const std::string& path, std::string_view content, const std::string& token) {
+  return fs::path(path).filename() == "token" || path.ends_with(".token") ||
+         content.find(token) != content.npos;
+}
 
-  std::vector<Listing::File> files;   // without hashes
-  std::vector<std::string> left_out;  // what the program may miss
-
- private:
-  void visit(const fs::path& folder, IgnoreRules rules) {
-    rules.add(folder, read_regular_file(folder / ".gitignore"));
-    std::vector<std::string> names = names_in(folder);
-    std::ranges::sort(names);
-    for (const std::string& name : names) {
-      const fs::path path = folder / name;
-      const std::string inside = path.lexically_relative(root_);
-      std::error_code error;
-      const fs::file_status status = fs::symlink_status(path, error);
-      const bool is_folder = fs::is_directory(status);
-      if (name.starts_with('.') || inside == "runs" || name == "__pycache__" ||
-          (is_folder && (is_there(path / "pyvenv.cfg") || was_run_in(path))))
-        continue;
-      if (rules.ignores(path, is_folder) || !(is_folder || fs::is_regular_file(status))) {
-        left_out.push_back(inside + (is_folder ? "/" : fs::is_symlink(status) ? " (a link)" : ""));
-      } else if (is_folder) {
-        visit(path, rules);
-      } else if (earlier_ && !earlier_->contains(inside)) {
-        left_out.push_back(inside + " (new)");
-      } else {
-        add({inside, fs::file_size(path, error), 0,
-             (status.permissions() & fs::perms::owner_exec) != fs::perms::none});
-      }
-    }
-  }
-
-  void add(Listing::File file) {
-    bytes_ += file.bytes;
-    files.push_back(std::move(file));
-    if (bytes_ <= Listing::kMaxBytes && files.size() <= Listing::kMaxFiles) return;
-    throw Error(fmt::format(
-        "--share sends at most {} in {} files, but this folder has more, such as {}; name large "
-        "data in .gitignore, and let each machine fetch it or read it at an absolute path",
-        human_bytes(Listing::kMaxBytes), Listing::kMaxFiles, summary()));
-  }
-
-  const std::optional<Hashes>& earlier_;
-  const fs::path root_ = fs::current_path();
-  uint64_t bytes_ = 0;
-};
-
-}  // namespace
-
-std::string pack_working_folder(const std::string& pack, const std::string& token,
-                                bool takes_over) {
-  std::optional<Hashes> earlier;
-  if (takes_over && is_there(pack)) {
-    const SharedFolder previous(pack, {});
-    earlier.emplace();
-    for (const Listing::File& file : previous.listing().files) (*earlier)[file.path] = file.hash;
-  }
-  FolderWalk walk(earlier);
-  std::vector<std::string> changed;
-  std::string names;
+// Moves the files with secrets to `left_out`.
+Listing write_pack(const std::string& pack, SharedFiles& files, const std::string& token) {
   Listing listing;
   Publisher out(pack);
   PackRange end;
-  for (Listing::File& file : walk.files) {
-    if (::access(file.path.c_str(), R_OK) != 0) {
+  for (const auto& [path, size] : std::exchange(files.sizes, {})) {
+    if (::access(path.c_str(), R_OK) != 0)
       throw Error(
-          fmt::format("cannot share {}: {}; name it in .gitignore", file.path, error_text(errno)));
+          fmt::format("cannot share {}: {}; name it in .gitignore", path, error_text(errno)));
+    const std::string content = text_in(path);
+    if (has_token(path, content, token)) {
+      files.left_out.push_back(path + " (a token)");
+    } else if (!files.named.contains(path) && has_private_key(path, content)) {
+      files.left_out.push_back(path + " (a private key)");
+    } else {
+      out.write(content.data(), content.size());
+      end.offset += files.sizes[path] = content.size();
+      listing.files.push_back({path, content.size(), hash_bytes(content), mode_of(path)});
     }
-    const std::string content = read_regular_file(file.path);
-    if (fs::path(file.path).filename() == "token" || file.path.ends_with(".token") ||
-        content.find(token) != content.npos) {
-      walk.left_out.push_back(file.path + " (a token)");
-      continue;
-    }
-    out.write(content.data(), content.size());
-    end.offset += file.bytes = content.size();
-    file.hash = hash_bytes(content);
-    listing.files.push_back(file);
-    names += file.path + "\n";
-    if (earlier && earlier->at(file.path) != file.hash) changed.push_back(file.path);
   }
   const Bytes encoded = encode_message(listing);
   end.bytes = encoded.size();
   out.write(encoded.data(), encoded.size());
   out.write(&end, sizeof end);
   out.commit();
-  walk.files = std::move(listing.files);
+  return listing;
+}
+
+}  // namespace
+
+PackNotices pack_working_folder(const std::string& pack, const std::vector<std::string>& included,
+                                const std::string& token, bool takes_over) {
+  const auto earlier = takes_over && is_there(pack) ? std::optional(hashes_in(pack)) : std::nullopt;
+  const auto is_new = [&](const std::string& path) { return earlier && !earlier->contains(path); };
+  SharedFiles files = choose_shared_files(included, is_new);
+  std::vector<std::string> changed;
+  std::string names;
+  for (const Listing::File& file : write_pack(pack, files, token).files) {
+    names += file.path + "\n";
+    if (earlier && !is_new(file.path) && earlier->at(file.path) != file.hash)
+      changed.push_back(file.path);
+  }
   publish_file(pack + ".txt", names);
-  std::string text =
-      fmt::format("sharing {} file{} of {}: {}", walk.files.size(),
-                  walk.files.size() == 1 ? "" : "s", fs::current_path().string(), walk.summary());
-  if (walk.files.size() > kShownNames) text += "\n  the list is in " + pack + ".txt";
-  if (!walk.left_out.empty())
-    text += "\n  left out, so other machines will not find it: " + first_few(walk.left_out);
+  const size_t count = files.sizes.size();
+  PackNotices notices{fmt::format("sharing {} file{} of {}: {}", count, count == 1 ? "" : "s",
+                                  fs::current_path().string(), files.summary())};
+  if (count > kShownNames) notices.summary += "\n  the list is in " + pack + ".txt";
+  if (!files.left_out.empty()) {
+    notices.reminder = "\n  --share leaves out " + first_few(files.left_out) +
+                       "; if the program needs one of these, add --include PATH";
+    notices.summary += notices.reminder;
+  }
   if (!changed.empty())
-    text += "\n  changed, except for the nodes that are still running: " + first_few(changed);
-  return text;
+    notices.summary +=
+        "\n  changed, except for the nodes that are still running: " + first_few(changed);
+  return notices;
 }
 
 SharedFolder::SharedFolder(const std::string& pack, const std::vector<std::string>& command)

@@ -9,11 +9,17 @@
 
 namespace hemiola::fleet {
 
-// Packs the working folder, without what git ignores, hidden files, links, virtual environments,
-// runs, and files that contain `token`. A launcher that `takes_over` keeps to the paths of the
-// previous pack, because the job has written its own output into the folder since. Returns lines
-// that tell the user what is shared. Throws Error.
-std::string pack_working_folder(const std::string& pack, const std::string& token, bool takes_over);
+// For the user. The reminder ends a message about a machine's failure; it is empty if nothing was
+// left out.
+struct PackNotices {
+  std::string summary, reminder;
+};
+
+// Packs choose_shared_files(), except for those with a private key or with `token`. A launcher that
+// `takes_over` keeps to the paths of the previous pack, because the job has written its own output
+// into the folder since. Throws Error.
+PackNotices pack_working_folder(const std::string& pack, const std::vector<std::string>& included,
+                                const std::string& token, bool takes_over);
 
 class SharedFolder {
  public:

@@ -42,8 +42,9 @@ class Sharing : public testing::Test {
 
   // Returns the machine's files. Each chunk is lost with its channel with the given probability.
   Files share(double loss = 0) {
-    std::filesystem::current_path(launcher_.path(""));
-    pack_working_folder(launcher_.path(".pack"), "the token", takes_over_);
+    std::filesystem::current_path(from_);
+    reminder_ =
+        pack_working_folder(launcher_.path(".pack"), included_, "the token", takes_over_).reminder;
     const SharedFolder shared(launcher_.path(".pack"), {"true"});
     FolderCopy copy = new_copy();
     Random random(1);
@@ -68,6 +69,9 @@ class Sharing : public testing::Test {
   uint64_t received_ = 0;  // of files
   std::string run_id_ = "1";
   bool takes_over_ = false;
+  Path from_ = launcher_.path("");
+  std::vector<std::string> included_;
+  std::string reminder_;
 };
 
 TEST_F(Sharing, Each_byte_is_sent_once_through_broken_channels_and_later_runs) {
@@ -119,6 +123,76 @@ TEST_F(Sharing, Hidden_files_links_runs_environments_and_tokens_stay_at_the_laun
   put("start.sh", "HEMIOLA_TOKEN='the token' hemiola run");
   std::filesystem::create_symlink(launcher_.path(".env"), launcher_.path("link"));
   EXPECT_EQ(share(), (Files{{"train.py", "x"}}));
+}
+
+TEST_F(Sharing, A_private_key_stays_unless_it_is_named_but_code_that_reads_one_is_sent) {
+  const std::string line = std::string(64, 'A') + "\n";
+  const Files sent = {{"id_rsa.pub", "x"},
+                      {"cert.pem", "-----BEGIN CERTIFICATE-----\n" + line},
+                      {"keys.py", "HEADER = '-----BEGIN RSA PRIVATE KEY-----'\nprint(HEADER)\n"}};
+  for (const auto& [name, content] : sent) put(name, content);
+  for (const char* name : {"id_ed25519", "data/client.p12"}) put(name, "x");
+  put("data/deploy", "-----BEGIN OPENSSH PRIVATE KEY-----\n" + line);
+  put("old.pem", "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\n" + line);
+  put("secret.asc", "-----BEGIN PGP PRIVATE KEY BLOCK-----\n\n" + line);
+  put("account.json", R"({"private_key": "-----BEGIN PRIVATE KEY-----\n)" + line);
+  included_ = {"data"};
+  EXPECT_EQ(share(), sent);
+  included_ = {"data/deploy"};
+  EXPECT_TRUE(share().contains("data/deploy"));
+}
+
+TEST_F(Sharing, Files_keep_their_modes_in_a_private_folder) {
+  put("file", "x");
+  for (const uint32_t mode : {0600, 0755, 0444, 0664}) {
+    std::filesystem::permissions(launcher_.path("file"), std::filesystem::perms(mode));
+    share();
+    EXPECT_EQ(mode_of(new_copy().path() + "/file"), mode);
+  }
+  EXPECT_EQ(mode_of(new_copy().path()), 0700u);
+}
+
+TEST_F(Sharing, An_ignored_path_or_a_link_is_sent_if_it_is_included) {
+  put(".gitignore", "data/\n*.bin\n");
+  for (const char* name : {"data/a", "data/b", "data/.c", "d.bin", ".store/e"}) put(name, "x");
+  std::filesystem::create_symlink(".store", launcher_.path("link"));
+  EXPECT_EQ(share(), Files{});
+  EXPECT_NE(reminder_.find("d.bin, data/, link (a link)"), std::string::npos) << reminder_;
+  included_ = {"data/a"};
+  EXPECT_EQ(share(), (Files{{"data/a", "x"}}));
+  included_ = {"./data/", launcher_.path("d.bin"), "link", "data/a"};
+  takes_over_ = true;
+  EXPECT_EQ(share(), (Files{{"data/a", "x"}, {"data/b", "x"}, {"d.bin", "x"}, {"link/e", "x"}}));
+  EXPECT_EQ(reminder_, "");
+  for (const char* wrong : {"absent", "..", "/etc/passwd", ".store"}) {
+    included_ = {wrong};
+    EXPECT_THROW(share(), Error) << wrong;
+  }
+}
+
+TEST_F(Sharing, Without_git_only_a_folder_without_its_rules_is_sent) {
+  const std::string path = std::getenv("PATH");
+  ::setenv("PATH", "/absent", 1);
+  put("deep/a", "x");
+  EXPECT_EQ(share(), (Files{{"deep/a", "x"}}));
+  put("deep/.gitignore", "a");
+  EXPECT_THROW(share(), Error);
+  ::setenv("PATH", path.c_str(), 1);
+}
+
+TEST_F(Sharing, A_machine_that_becomes_the_launcher_shares_what_it_has_got_and_nothing_else) {
+  put(".gitignore", "data/\n");
+  for (const char* name : {"train.py", "data/small"}) put(name, "x");
+  included_ = {"data/small"};
+  const Files files = share();
+  const uint64_t hash = SharedFolder(launcher_.path(".pack"), {}).job().hash;
+  const FolderCopy own = new_copy();
+  std::ofstream(own.path() + "/data/large") << "x";
+  std::filesystem::resize_file(own.path() + "/data/large", Listing::kMaxBytes + 1);
+  from_ = own.path();
+  included_.clear();
+  EXPECT_EQ(share(), files);
+  EXPECT_EQ(SharedFolder(launcher_.path(".pack"), {}).job().hash, hash);
 }
 
 TEST_F(Sharing, A_folder_that_is_too_large_is_refused) {

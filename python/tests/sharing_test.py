@@ -18,10 +18,21 @@ from conftest import COMMAND, ROOT, wait_until
 from fleets import ENVIRONMENT, PORT, Fleet, exit_codes, notes
 from network import Network, needs
 
-IGNORED = "*.log\n!keep.log\n/top\nbuild/\ndocs/**/*.tmp\nc?che\n[xy].bin\n\\#odd\na/**\n# own\n"
-FILES = ("train.py a.log keep.log top sub/top sub/b.log sub/keep.log build/x sub/build docs/x.tmp "
-         "docs/d/e/x.tmp sub/docs/x.tmp cache/x x.bin z.bin #odd a/b/c sub/a/b sub/own sub/d/own "
-         "own secret sub/mine.log local global").split()
+# Each makes git ignore project/secret.
+WAYS_TO_IGNORE = {
+    "no repository": "echo secret > project/.gitignore",
+    "the user's file": "mkdir -p .config/git; echo secret > .config/git/ignore",
+    "a folder above": "git init -q; echo secret > .gitignore",
+    "a worktree": "git init -q main; echo secret >> main/.git/info/exclude; "
+                  "git -C main -c user.name=a -c user.email=a@b commit -q --allow-empty -m first; "
+                  "git -C main worktree add -q ../project",
+    "the repository's setting": "git init -q project; echo secret > rules; "
+                                "git -C project config core.excludesFile ~/rules",
+    "an included setting": "git init -q project; echo secret > rules; "
+                           "git config --global include.path ~/more; "
+                           "git config -f more core.excludesFile ~/rules",
+    "a tracked file's pattern": "git init -q project; cd project; echo '[st]*' > .gitignore; "
+                                "touch train.py; git add -f train.py"}
 BAR = """
 import time, hemiola.torch, torch
 model = torch.nn.Linear(1, 1)
@@ -66,32 +77,43 @@ def sharing(*command):
             launcher.terminate()
 
 
-@pytest.mark.parametrize("users_rules", [".config/git/ignore", "named in .gitconfig"])
-def test_the_shared_files_are_those_that_git_does_not_ignore(users_rules, monkeypatch):
+@pytest.mark.parametrize("way", WAYS_TO_IGNORE)
+def test_the_shared_files_are_those_that_git_does_not_ignore(way, monkeypatch):
     needs("git")
     monkeypatch.setenv("HOME", os.getcwd())
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
-    os.makedirs(".config/git")
-    Path(users_rules).write_text("global\n")
-    if ".gitconfig" in users_rules:
-        Path(".gitconfig").write_text(f'[core]\n\texcludesFile = "~/{users_rules}"\n')
-    for name in FILES:
-        Path("project", name).parent.mkdir(parents=True, exist_ok=True)
-        Path("project", name).touch()
-    Path(".gitignore").write_text("\ufeffsecret\n")
-    Path("project/.gitignore").write_text(IGNORED)
-    Path("project/sub/.gitignore").write_text("/own\n!mine.log\n")
-    subprocess.run(["git", "init", "--quiet"], check=True)
-    os.makedirs(".git/info", exist_ok=True)
-    Path(".git/info/exclude").write_text("local\n")
-    listed = subprocess.check_output(["git", "ls-files", "--others", "--exclude-standard"],
-                                     cwd="project", text=True).split()
+    subprocess.run(["sh", "-ec", f"""mkdir project; ({WAYS_TO_IGNORE[way]}); cd project
+        git init -q lib; echo own >> lib/.git/info/exclude
+        touch train.py secret lib/code.py lib/own"""], check=True)
     with sharing("true") as join:
         join("--yes")
     copy = Path("runs/.shared/true-0")
-    assert ({str(path.relative_to(copy)) for path in copy.rglob("*") if path.is_file()
-             and "runs" not in path.relative_to(copy).parts}
-            == {name for name in listed if ".gitignore" not in name} != set(FILES))
+    assert {str(path.relative_to(copy)) for path in copy.rglob("*") if path.is_file()
+            and "runs" not in path.relative_to(copy).parts} == {"train.py", "lib/code.py"}
+
+
+def test_a_refusal_recalls_the_ignored_data_which_an_option_adds(network):
+    fleet = Fleet(network.public("launcher"))
+    a, b = map(network.public, "ab")
+    shutil.copy(fleet_program.__file__, fleet.home.disk / "train.py")
+    (fleet.home.disk / "other_data").touch()
+    (fleet.home.disk / ".gitignore").write_text("other_data")
+
+    def launch(*options):
+        fleet.launcher = fleet.start(fleet.home, "run", f"--listen={PORT}", "--share", "--out=run",
+                                     *options, sys.executable, "train.py", fleet.mode, os.getcwd())
+        fleet.wait_for_training(fleet.home)
+
+    launch()
+    assert exit_codes(fleet.start(a, "join", f"{fleet.home.address}:{PORT}", "--yes")) == [1]
+    for log in "launcher.log", "a.log":
+        assert re.search(r"(?s)differs.*--share leaves out other_data", Path(log).read_text())
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [130]
+    launch("--resume", "--include", "other_data")
+    agent = fleet.start(b, "join", f"{fleet.home.address}:{PORT}", "--yes")
+    fleet.wait_for_training(b)
+    fleet.finish(agent)
 
 
 def test_a_shared_command_runs_only_with_consent():

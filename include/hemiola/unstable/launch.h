@@ -49,6 +49,8 @@ struct LaunchOptions {
   std::vector<std::string> command;
   // Machines that have no command of their own get this one, and a snapshot of the working folder.
   bool shares_folder = false;
+  // Files and folders that belong to that snapshot even if git ignores them.
+  std::vector<std::string> included;
   // The launcher starts its nodes on these machines, round-robin. Empty: on this machine.
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
