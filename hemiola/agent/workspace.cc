@@ -68,7 +68,7 @@ std::string earlier_copy_of(const Welcome& welcome) {
 Workspace::Workspace(const Welcome& welcome, MachineId self) {
   if (welcome.mark.empty()) {
     path_ = welcome.run_folder;
-    began_at_ = Instant{::time(nullptr) * 1'000'000'000};
+    began_on_disk_ = Instant{::time(nullptr) * 1'000'000'000};
     return;
   }
   std::error_code is_absent;
@@ -86,7 +86,7 @@ Workspace::Workspace(const Welcome& welcome, MachineId self) {
   if (::pread(lock_.get(), &predecessor_, sizeof self, 0) != sizeof self) predecessor_ = 0;
   if (::pwrite(lock_.get(), &self, sizeof self, 0) < 0)
     throw Error("cannot write " + lock_path_ + ": " + error_text(errno));
-  began_at_ = change_time(lock_path_);
+  began_on_disk_ = change_time(lock_path_);
   if (!path_.empty()) return;
   path_ = own_folder_.emplace(RunFolder::join(folder, welcome.run_id)).path();
   IncomingFiles::clean(path_);
@@ -112,19 +112,29 @@ void Workspace::queue_results() {
   for (const char* name : kReportFiles) queue_.push_back({path_ + "/" + name, name});
 }
 
-// Of a folder it leaves out what was there before, links, and hidden files such as drafts.
-void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker) {
+// The clock may have been set back since, and a file server has its own. So this also asks the
+// folder's clock for the time, by touching it.
+Instant Workspace::start_by_clock_of(const std::string& folder) const {
+  const Duration backwards = began_at_ - steady_now();
+  ::utimensat(AT_FDCWD, folder.c_str(), nullptr, 0);
+  return std::min(began_on_disk_, change_time(folder) + backwards);
+}
+
+// Of a folder it leaves out links, and hidden files such as drafts.
+void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker,
+                            bool with_old_files) {
   if (path_.empty() || (is_shared() && !relative_to(path_, path).empty())) return;
   const fs::path name = name_at_launcher(path, path_);
   std::error_code error;
   const fs::file_status status = fs::status(path, error);
   if (!fs::exists(status)) return;  // the program has rotated it already
   if (!fs::is_directory(status)) return queue_file(path, name, asker);
+  const Instant since = with_old_files ? Instant{} : start_by_clock_of(path);
   for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {
       at.disable_recursion_pending();
-    } else if (is_regular_file(at->path().string()) && change_time(at->path()) >= began_at_) {
+    } else if (is_regular_file(at->path().string()) && change_time(at->path()) >= since) {
       queue_file(at->path(), inner, asker);
     }
   }
@@ -163,7 +173,7 @@ void Workspace::queue_removals() {
 
 void Workspace::deliver(const std::string& path, net::Fd asker) {
   const size_t first = queue_.size();
-  queue_files(path, std::make_shared<net::Fd>(std::move(asker)));
+  queue_files(path, std::make_shared<net::Fd>(std::move(asker)), /*with_old_files=*/true);
   for (size_t n = first; n < queue_.size(); ++n) queue_[n].needs_copy = true;
 }
 

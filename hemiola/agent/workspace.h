@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "hemiola/control/this_process.h"
 #include "hemiola/control/uploads.h"
 #include "hemiola/unstable/storage/run_folder.h"
 
@@ -25,8 +26,8 @@ class Workspace {
 
   // Uploads a program's file or folder. `asker` then gets the first error, if any, and is closed.
   void deliver(const std::string& path, net::Fd asker);
-  // Likewise for output that stays in its place: files that the launcher sees are not copied, and
-  // later changes are uploaded when the leader's process ends.
+  // Likewise for output that stays in its place: files that the launcher sees or that are older
+  // than the agent are not copied, and later changes are uploaded when the leader's process ends.
   void follow(const std::string& path, net::Fd asker);
   // Deletes the launcher's copy of a checkpoint that a framework has rotated out, once a newer
   // one has arrived.
@@ -66,7 +67,9 @@ class Workspace {
 
   void queue_results();
   void queue_removals();
-  void queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker);
+  Instant start_by_clock_of(const std::string& folder) const;
+  void queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker,
+                   bool with_old_files = false);
   void queue_file(const std::string& path, const std::string& name,
                   const std::shared_ptr<net::Fd>& asker);
   // Sets sending_ unless there is nothing new to send.
@@ -76,7 +79,8 @@ class Workspace {
   std::string path_, lock_path_;
   net::Fd lock_;
   bool works_elsewhere_ = false;  // than in the launcher's working directory
-  Instant began_at_;              // by the clock of the file system
+  const Instant began_at_ = steady_now();
+  Instant began_on_disk_;  // by the clock of the file system
   MachineId predecessor_ = 0;
   std::optional<RunFolder> own_folder_;
 

@@ -288,6 +288,43 @@ def test_nor_does_one_that_the_script_names_otherwise_or_writes_itself(network, 
     assert "model is not its result" in Path("launcher.log").read_text()
 
 
+# Until the file `synced` exists, the clock is ten minutes ahead.
+FAST_CLOCK = """#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+int stat(const char* path, struct stat* info) {
+  int lead = access(NOTES "/synced", F_OK) == 0 ? 0 : 600;
+  int result = fstatat(AT_FDCWD, path, info, 0);
+  info->st_ctim.tv_sec += lead;
+  return result;
+}"""
+EXPORTS = """import os, sys, hemiola
+from hemiola._base.publish import follow
+run = hemiola.join()
+def export():
+    open(sys.argv[1] + "/synced", "w").close()
+    for folder in "delivered", "followed":
+        os.makedirs(folder, exist_ok=True)
+        open(folder + "/new", "w").close()
+    run.deliver("delivered")
+    follow("followed")
+run.once(export)"""
+
+
+def test_results_arrive_although_the_clock_was_set_back(network):
+    fleet, machine = Fleet(network.public("launcher")), network.public("a")
+    for folder in "delivered", "followed":
+        (machine.disk / folder).mkdir()
+        (machine.disk / folder / "old").touch()
+    subprocess.run(["cc", "-shared", "-fPIC", f'-DNOTES="{os.getcwd()}"', "-xc", "-", "-oclock.so"],
+                   input=FAST_CLOCK, text=True, check=True)
+    machine.enter += [f"LD_PRELOAD={os.path.abspath('clock.so')}"]
+    assert fleet.run_script(machine, EXPORTS, os.getcwd()) == [0, 0]
+    files = fleet.run / "files"
+    assert {str(path.relative_to(files)) for path in files.glob("*/*")} == {
+        "delivered/old", "delivered/new", "followed/new"}
+
+
 def test_a_machine_keeps_its_own_number_of_threads(network):
     fleet, machine = Fleet(network.public("launcher")), network.public("a")
     machine.enter += ["OMP_NUM_THREADS=2"]

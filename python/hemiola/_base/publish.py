@@ -16,7 +16,6 @@ from .._core import Error
 from .optional import import_optional
 
 _DELIVERY_WAIT_S = 1200  # then the upload goes on alone, before the program counts as hung
-_CLOCK_TICK_S = 0.01  # the times of files come from a coarse clock
 _DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
 STAGING_PREFIX = ".incomplete-"
 _LOCK = "lock"
@@ -85,22 +84,29 @@ def follow(path: str | os.PathLike, wait: bool = True) -> None:
     _ask_agent(b"follow", path, wait)
 
 
-def follow_changes(since: float) -> None:
-    """Follows the files in a copy of the launcher's folder that were written after that time.
-
-    Nobody would look for them there. Those that are still open, such as logs, are left out.
-    """
+def versions_in_copy() -> dict[str, tuple[int, ...]]:
+    """A version of each file in this machine's copy of the launcher's folder, if it has one."""
     copy = os.environ.get("HEMIOLA_FOLDER_COPY")
-    if not copy:
-        return
-    are_open = set(map(os.path.realpath, glob.glob("/proc/self/fd/*")))
-    for folder, folders, names in os.walk(copy):
+    versions: dict[str, tuple[int, ...]] = {}
+    for folder, folders, names in os.walk(copy) if copy else ():
         folders[:] = [name for name in folders if not name.startswith(".")
                       and name != "__pycache__" and (folder, name) != (copy, "runs")]
         for path in (os.path.join(folder, name) for name in names if not name.startswith(".")):
             with contextlib.suppress(FileNotFoundError):
-                if path not in are_open and os.lstat(path).st_ctime > since - _CLOCK_TICK_S:
-                    follow(path)
+                info = os.lstat(path)
+                versions[path] = info.st_ino, info.st_size, info.st_ctime_ns
+    return versions
+
+
+def follow_changes(before: dict[str, tuple[int, ...]]) -> None:
+    """Follows the files that were written since that result of versions_in_copy().
+
+    Nobody would look for them there. Those that are still open, such as logs, are left out.
+    """
+    changed = {path for path, _ in versions_in_copy().items() - before.items()}
+    if changed:
+        for path in sorted(changed - set(map(os.path.realpath, glob.glob("/proc/self/fd/*")))):
+            follow(path)
 
 
 def withdraw(path: str | os.PathLike) -> None:

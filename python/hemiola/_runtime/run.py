@@ -11,7 +11,6 @@ import os
 import re
 import signal
 import sys
-import time
 import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from pathlib import Path
@@ -22,7 +21,7 @@ import numpy as np
 from .._base.arrays import whole_number
 from .._base.errors import is_disk_full
 from .._base.events import EventCallback
-from .._base.publish import deliver, follow_changes, save_model_file
+from .._base.publish import deliver, follow_changes, save_model_file, versions_in_copy
 from .._core import Error
 from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, state as _state
@@ -364,9 +363,9 @@ class Run:
         writes into a copy of the folder that the launcher shares is sent to the launcher.
         """
         def call_and_deliver() -> None:
-            began = time.time()
+            before = versions_in_copy()
             function()
-            follow_changes(began)
+            follow_changes(before)
         self._once(call_and_deliver)
 
     def _once(self, function: Callable[[], object]) -> None:

@@ -8,11 +8,10 @@ Within a step nobody waits, because the nodes run different iterations, and loca
 wait for each other. A block that a failure interrupts there is noticed, but not repeated.
 """
 
-import time
 from collections.abc import Callable
 
 from .. import _core
-from .._base.publish import follow_changes
+from .._base.publish import follow_changes, versions_in_copy
 from .._frameworks.collectives import Collectives
 from .._runtime.exit import flush_output
 
@@ -24,7 +23,7 @@ class MainProcess:
         self.before_closing: Callable[[], None] = lambda: None  # called on the writer
         self._waits = True
         self._answer_in_section: bool | None = None
-        self._section_began = 0.0
+        self._files_before_section: dict[str, tuple[int, ...]] = {}
         self._has_asked_in_step = False  # in the last iteration, and without waiting
         self._answer_in_step = False  # if it has not asked, the one that it would have got
         self.has_failed_in_last_step = False  # of the last pass, after the script had asked
@@ -40,7 +39,8 @@ class MainProcess:
         if self._answer_in_section is None:
             while not (writes := self.is_writer()) and not self._collectives.any(False):
                 pass
-            self._answer_in_section, self._section_began = writes, time.time()
+            self._answer_in_section = writes
+            self._files_before_section = versions_in_copy() if writes else {}
             _core.note_repeatable_work()
             self._run._engine.before_next_collective = self._close_section
         return self._answer_in_section
@@ -64,7 +64,7 @@ class MainProcess:
         has_written, self._answer_in_section = self._answer_in_section, None
         if has_written:
             self.before_closing()
-            follow_changes(self._section_began)
+            follow_changes(self._files_before_section)
             flush_output()
             self._collectives.any(True)
         self._run._random_state.advance()
