@@ -3,7 +3,7 @@
 # `library` for the engine and the applications, and `tests` for test programs.
 set(standard_headers algorithm array atomic bit charconv chrono cmath cstring deque filesystem
     functional map memory mutex numeric optional ranges set span sstream string thread
-    unordered_map variant vector fmt/core.h)
+    unordered_map variant vector fmt/format.h)
 list(TRANSFORM standard_headers REPLACE "(.+)" "<\\1>")
 
 # The optimisation of the tests' own code, which mostly calls libraries that are optimised. Tests

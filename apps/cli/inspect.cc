@@ -1,6 +1,6 @@
 #include "cli/inspect.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 
 #include <ctime>

@@ -1,6 +1,6 @@
 // A data set must be read in the same way whether it is in one file or split into several.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <filesystem>

@@ -1,6 +1,6 @@
 #include "job/job_text.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #define TOML_EXCEPTIONS 0
 #define TOML_ENABLE_FORMATTERS 0

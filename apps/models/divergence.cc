@@ -1,6 +1,6 @@
 #include "models/divergence.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cmath>
 #include <string>

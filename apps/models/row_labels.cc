@@ -1,6 +1,6 @@
 #include "models/row_labels.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

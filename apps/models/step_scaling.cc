@@ -1,6 +1,6 @@
 #include "models/step_scaling.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,6 @@
 #include "trainer/trainer.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <malloc.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "whatif/recorded_job.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 #include "whatif/run_profile.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,6 @@
 #include "whatif/what_if.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

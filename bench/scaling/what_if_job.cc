@@ -6,7 +6,7 @@
 // Its messages are real, but it sleeps in place of computing, as a host that waits for its
 // accelerator does, so that several nodes fit on few cores. It trains for SECONDS, and
 // writes the time of each step or micro-batch that counts to the file steps-WORKER.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <chrono>
 #include <cstdlib>

@@ -6,7 +6,7 @@
 // (by default 26, as in DLRM). The ids follow Zipf's law over 4 million rows that exist beforehand.
 // The variants take turns in one job of real processes, and a ratio is the median over the turns.
 // Without arguments it runs one node, and two with and without backups.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

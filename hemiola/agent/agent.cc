@@ -1,6 +1,6 @@
 #include "hemiola/agent/agent.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <signal.h>
 
 #include <filesystem>

@@ -1,6 +1,6 @@
 #include "hemiola/agent/gateway.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cerrno>
 #include <cstdlib>

@@ -1,6 +1,6 @@
 #include "hemiola/average/leaver.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace hemiola {
 

@@ -1,6 +1,6 @@
 #include "hemiola/average/state_machine.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 // How the coordinator decides which nodes join, leave or are removed.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

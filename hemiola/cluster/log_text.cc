@@ -1,6 +1,6 @@
 #include "hemiola/cluster/log_text.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/options.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <charconv>
 #include <cmath>

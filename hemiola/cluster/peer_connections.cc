@@ -1,6 +1,6 @@
 #include "hemiola/cluster/peer_connections.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

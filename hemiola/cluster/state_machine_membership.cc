@@ -1,6 +1,6 @@
 // How the cluster state machine joins the job and moves from one membership to the next.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <utility>
 

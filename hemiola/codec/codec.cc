@@ -1,6 +1,6 @@
 #include "hemiola/codec/codec.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

@@ -1,6 +1,6 @@
 #include "hemiola/codec/row_coding.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>

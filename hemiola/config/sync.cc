@@ -1,6 +1,6 @@
 #include "hemiola/config/sync.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>

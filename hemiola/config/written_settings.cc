@@ -1,6 +1,6 @@
 #include "hemiola/unstable/written_settings.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <filesystem>

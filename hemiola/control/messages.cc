@@ -1,6 +1,6 @@
 #include "hemiola/control/messages.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/core/wire.h"
 

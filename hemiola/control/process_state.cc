@@ -1,6 +1,6 @@
 #include "hemiola/control/process_state.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <csignal>
 #include <cstring>

@@ -1,6 +1,6 @@
 #include "hemiola/control/scheduler.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "hemiola/unstable/core/check.h"

@@ -1,6 +1,6 @@
 #include "hemiola/core/distribution.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cmath>
 #include <utility>

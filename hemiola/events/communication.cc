@@ -1,6 +1,6 @@
 #include "hemiola/events/communication.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "hemiola/events/straggler_detector.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,7 +1,7 @@
 // Prints events for people: plain lines everywhere, and on a terminal also one status line that is
 // redrawn in place.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <pthread.h>
 #include <unistd.h>
 

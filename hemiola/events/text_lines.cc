@@ -1,6 +1,6 @@
 #include "hemiola/events/text_lines.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/ioctl.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "hemiola/unstable/io/publish.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <cerrno>

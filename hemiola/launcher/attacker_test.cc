@@ -1,7 +1,7 @@
 // An attacker without the token controls the path of a connection. Both ends send kPrivate as soon
 // as they can. He must not read it, and the ends must get no message but each other's, once.
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <openssl/ssl.h>
 #include <signal.h>

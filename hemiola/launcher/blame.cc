@@ -1,6 +1,6 @@
 #include "hemiola/launcher/blame.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <string>

@@ -1,6 +1,6 @@
 #include "hemiola/launcher/exit_table.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

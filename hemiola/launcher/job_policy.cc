@@ -1,6 +1,6 @@
 #include "hemiola/launcher/job_policy.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

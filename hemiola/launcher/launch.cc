@@ -2,7 +2,7 @@
 // scheduler other than the first, it runs an agent instead.
 #include "hemiola/unstable/launch.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/agent/agent.h"
 #include "hemiola/cluster/work/progress_log.h"

@@ -1,6 +1,6 @@
 #include "hemiola/launcher/supervisor.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
 

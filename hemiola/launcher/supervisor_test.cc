@@ -1,7 +1,7 @@
 // The nodes are shell scripts, which send prepared messages on their control connection.
 #include "hemiola/launcher/supervisor.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
 #include "hemiola/net/framing.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>

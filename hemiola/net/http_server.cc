@@ -1,7 +1,7 @@
 #include "hemiola/unstable/net/http_server.h"
 
 #include <arpa/inet.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <poll.h>
 #include <sys/socket.h>
 

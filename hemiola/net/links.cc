@@ -1,6 +1,6 @@
 #include "hemiola/net/links.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/socket.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "hemiola/record/page_data.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,6 @@
 #include "hemiola/record/record_json.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,7 +1,7 @@
 // The public calls of Run, Table and Block, which forward to the parts of a runtime::Worker.
 #include "hemiola/run.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <array>
 #include <utility>

@@ -1,6 +1,6 @@
 // hemiola::simulate(): runs a program on modelled computers and a modelled network, in virtual
 // time. The program, the runtime and the protocols are the same as in a real run.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/worker.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdio>
 #include <iostream>

@@ -1,6 +1,6 @@
 #include "hemiola/sim/partition.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/unstable/core/check.h"
 

@@ -1,6 +1,6 @@
 #include "hemiola/sim/trace.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,6 @@
 #include "hemiola/sim/worker.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

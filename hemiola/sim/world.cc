@@ -1,6 +1,6 @@
 #include "hemiola/sim/world.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,5 +1,5 @@
 // The part of World that simulates connections and applies faults.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <string>

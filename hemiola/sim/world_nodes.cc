@@ -1,5 +1,5 @@
 // The part of World that runs the nodes' loops and workers.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

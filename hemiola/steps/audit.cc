@@ -1,6 +1,6 @@
 #include "hemiola/steps/audit.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

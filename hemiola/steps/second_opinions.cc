@@ -1,6 +1,6 @@
 #include "hemiola/steps/second_opinions.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <ranges>

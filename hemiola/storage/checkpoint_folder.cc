@@ -1,6 +1,6 @@
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>

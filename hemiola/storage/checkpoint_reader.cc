@@ -1,6 +1,6 @@
 #include "hemiola/storage/checkpoint_reader.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>

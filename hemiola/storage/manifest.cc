@@ -1,6 +1,6 @@
 #include "hemiola/unstable/storage/manifest.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <set>
 

@@ -1,6 +1,6 @@
 #include "hemiola/unstable/storage/names_file.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <functional>

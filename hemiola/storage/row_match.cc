@@ -1,6 +1,6 @@
 #include "hemiola/storage/row_match.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/number_text.h"

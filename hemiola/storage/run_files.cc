@@ -1,7 +1,7 @@
 #include "hemiola/unstable/storage/run_files.h"
 
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "hemiola/storage/shard.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <filesystem>

@@ -1,6 +1,6 @@
 #include "hemiola/storage/survivor_rows.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstring>
 #include <deque>

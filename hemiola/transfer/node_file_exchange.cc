@@ -1,6 +1,6 @@
 #include "hemiola/transfer/node_file_exchange.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <string_view>

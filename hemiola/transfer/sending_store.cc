@@ -1,6 +1,6 @@
 #include "hemiola/transfer/sending_store.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>

@@ -2,7 +2,7 @@
 //
 // The shards may be larger than the memory, so they are mapped. Their rows are unsorted, so the
 // first look-up builds a hash index, which holds only positions and compares with the mapped ids.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>

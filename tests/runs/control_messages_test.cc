@@ -4,7 +4,7 @@
 // The models here are so small that the data of a step fit into a few messages, and so all messages
 // can be counted. The cost of a step, of an epoch and of an idle second is the difference between
 // two runs that differ only in that respect.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <cmath>

@@ -5,7 +5,7 @@
 // the reader's own pushes, no cell may be smaller than when the same worker last read it, and after
 // a collective operation every push must be there once. The jobs differ in their caches, keys and
 // network faults (table_conditions.h). tests/tables checks the protocol itself in more detail.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -2,7 +2,7 @@
 // after another, the leader most often, and no file is written. In the end the last leader must
 // have a record of every process that has ever trained, which must contain nearly everything that
 // the process had recorded itself.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <list>

@@ -6,7 +6,7 @@
 // workers, and every replica must also have that value after each epoch. Each check also runs with
 // links that are delayed or cut and with nodes that freeze. tests/averaging checks what a program
 // cannot see, such as the weights of a round and the messages.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // The sampling oracle: the negatives of a whole job follow their distribution, although all nodes
 // cache a few hubs, other rows move, and one node is slow.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <string>

@@ -1,6 +1,6 @@
 #include "tests/runs/table_conditions.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <list>
 

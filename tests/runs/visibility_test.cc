@@ -5,7 +5,7 @@
 // step c must contain all pushes of the steps below c - s, and all of the reader's own. After a
 // collective operation it must contain every push. The jobs differ in their caches, keys and
 // network faults (table_conditions.h). tests/tables checks the protocol itself in more detail.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // Adding a machine must not slow the job, and one that helps must take part. The oracle is the time
 // of the simulated steps, beside that of the same fleet with the machine forced in.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <cmath>

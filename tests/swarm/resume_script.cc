@@ -1,6 +1,6 @@
 #include "tests/swarm/resume_script.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,6 @@
 // Simulates jobs that are stopped, lose power or finish, and then resume on other nodes and with
 // other numbers of epochs, while nodes fail and join. resume_script.h has the oracle.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <sysexits.h>
 

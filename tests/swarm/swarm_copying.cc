@@ -1,6 +1,6 @@
 #include "tests/swarm/swarm_copying.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <array>
 #include <numeric>

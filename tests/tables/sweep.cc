@@ -1,6 +1,6 @@
 #include "tests/tables/sweep.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace hemiola::oracle {
 namespace {

@@ -1,6 +1,6 @@
 #include "tests/tables/table_survival.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

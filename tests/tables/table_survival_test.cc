@@ -3,7 +3,7 @@
 // Negative controls check that the oracle notices deliberate defects.
 #include "tests/tables/table_survival.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "data/cache/remote_cache.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <filesystem>

@@ -1,6 +1,6 @@
 #include "data/detection/format_detection.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cctype>

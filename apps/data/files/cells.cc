@@ -1,6 +1,6 @@
 #include "data/files/cells.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>

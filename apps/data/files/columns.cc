@@ -1,6 +1,6 @@
 #include "data/files/columns.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "data/files/npy.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <bit>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "data/images/cifar.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "data/files/source.h"
 #include "hemiola/unstable/core/check.h"

@@ -1,6 +1,6 @@
 #include "data/images/images.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 #include "data/ratings/ratings_source.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

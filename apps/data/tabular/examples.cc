@@ -1,6 +1,6 @@
 #include "data/tabular/examples.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <bit>
 #include <cmath>

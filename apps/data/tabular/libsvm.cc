@@ -1,6 +1,6 @@
 #include "data/tabular/libsvm.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>

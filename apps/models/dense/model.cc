@@ -1,5 +1,5 @@
 // Declares the settings of model.kind = "dense" and loads its data.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "data/generated/fashion_mnist.h"
 #include "data/hold_out.h"

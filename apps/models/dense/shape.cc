@@ -1,6 +1,6 @@
 #include "models/dense/shape.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <string>
 

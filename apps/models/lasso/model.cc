@@ -1,6 +1,6 @@
 // model.kind = "lasso": its settings and its data.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/unstable/core/check.h"
 #include "models/descent.h"

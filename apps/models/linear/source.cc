@@ -1,6 +1,6 @@
 #include "models/linear/source.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>

@@ -1,6 +1,6 @@
 #include "models/mf/mf.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

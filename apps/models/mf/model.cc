@@ -1,5 +1,5 @@
 // model.kind = "mf": its settings, its data and its predictions.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "models/ranking/ranking.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,6 @@
 #include "models/word2vec/word2vec.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,6 @@
 #include "hemiola/average/graphs/topology.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "hemiola/average/groups/controller.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "hemiola/average/groups/plan.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <numeric>

@@ -1,6 +1,6 @@
 #include "hemiola/average/replicas/rule.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <array>
 #include <vector>

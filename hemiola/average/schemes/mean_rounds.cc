@@ -1,6 +1,6 @@
 #include "hemiola/average/schemes/mean_rounds.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

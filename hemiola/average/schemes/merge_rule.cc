@@ -1,6 +1,6 @@
 #include "hemiola/average/schemes/merge_rule.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

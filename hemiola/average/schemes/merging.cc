@@ -1,6 +1,6 @@
 #include "hemiola/average/schemes/merging.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/failures/hang_detector.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/failures/link_monitor.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/failures/verdict.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/cluster/log_text.h"
 #include "hemiola/core/exit_status.h"

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/membership/admission.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <sstream>
 #include <string_view>

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/membership/membership_planner.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

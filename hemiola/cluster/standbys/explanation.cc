@@ -1,6 +1,6 @@
 // The sentences that tell the user of a verdict.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

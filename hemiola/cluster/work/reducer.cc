@@ -1,6 +1,6 @@
 #include "hemiola/cluster/work/reducer.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <span>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/work/work_coordinator.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "hemiola/unstable/core/text/human.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cmath>
 

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/files/checkpoint_restore.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,7 +1,7 @@
 #include "hemiola/runtime/files/emergency_checkpoint.h"
 
 #include <dirent.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/file.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/files/full_disk.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

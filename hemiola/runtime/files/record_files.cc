@@ -1,6 +1,6 @@
 #include "hemiola/runtime/files/record_files.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 
 #include <algorithm>

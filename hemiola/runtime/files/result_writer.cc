@@ -1,6 +1,6 @@
 #include "hemiola/runtime/files/result_writer.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,7 +1,7 @@
 #include "hemiola/runtime/files/run_report.h"
 
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <signal.h>
 #include <unistd.h>
 

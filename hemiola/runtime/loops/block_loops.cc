@@ -1,6 +1,6 @@
 #include "hemiola/runtime/loops/block_loops.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

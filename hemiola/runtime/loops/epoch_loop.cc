@@ -1,6 +1,6 @@
 #include "hemiola/runtime/loops/epoch_loop.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "hemiola/run.h"
 #include "hemiola/runtime/files/run_report.h"

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/node/node.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,7 +1,7 @@
 #include "hemiola/runtime/node/node_setup.h"
 
 #include <errno.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <sstream>
 

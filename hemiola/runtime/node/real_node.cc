@@ -1,6 +1,6 @@
 #include "hemiola/runtime/node/real_node.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/eventfd.h>
 
 #include <fstream>

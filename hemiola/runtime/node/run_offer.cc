@@ -1,6 +1,6 @@
 #include "hemiola/runtime/node/run_offer.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <filesystem>
 #include <system_error>

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/position/position_tracker.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <utility>
 

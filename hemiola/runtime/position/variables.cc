@@ -1,6 +1,6 @@
 #include "hemiola/runtime/position/variables.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/rows/optimizer_steps.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cmath>
 #include <limits>

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/rows/row_access.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/rows/stamps.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace hemiola::runtime {
 

@@ -1,6 +1,6 @@
 #include "hemiola/runtime/steps/micro_batch_loop.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cmath>
 #include <utility>

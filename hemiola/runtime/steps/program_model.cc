@@ -1,6 +1,6 @@
 #include "hemiola/runtime/steps/program_model.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cmath>
 #include <fstream>

@@ -1,6 +1,6 @@
 #include "hemiola/steps/rows/held_rows.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "hemiola/table/options/options.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 
