@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -32,34 +33,80 @@ std::optional<std::string> output_of_shell(const std::string& command) {
   return ::pclose(pipe) == 0 ? std::optional(output) : std::nullopt;
 }
 
-bool is_in_repository(const fs::path& folder) {
-  return is_there(folder / ".git") ||
-         (folder.has_relative_path() && is_in_repository(folder.parent_path()));
+// Anybody may create /tmp/.git, so only a repository of the folder's owner must be obeyed.
+bool is_in_repository_of_its_owner(const fs::path& folder) {
+  struct stat own {
+  }, git{};
+  ::stat(folder.c_str(), &own);
+  for (fs::path up = folder;; up = up.parent_path()) {
+    if (::lstat((up / ".git").c_str(), &git) == 0 && (up == folder || git.st_uid == own.st_uid))
+      return true;
+    if (!up.has_relative_path()) return false;
+  }
 }
 
-// What git does not ignore below `folder`, with the folders above it. A repository within it is
-// listed without its content. Outside any repository, git gets an empty one.
-std::set<fs::path> kept_by_git(const fs::path& folder) {
-  std::string git = shell_words({"git", "-C", folder, "-c", "safe.directory=*"});
-  std::optional<PrivateFolder> scratch;
-  if (!is_in_repository(folder)) {
-    const std::string empty = shell_words({scratch.emplace().path() + "/git"});
-    git = fmt::format("git init --quiet --bare {0} && {1} --git-dir={0} --work-tree=.", empty, git);
+// Asks git which files it does not ignore. Outside any repository, git gets an empty one.
+class KeptByGit {
+ public:
+  // Adds those below `folder`. A repository within it must be added for itself.
+  void add(const fs::path& folder) {
+    const std::string git = repository_of(folder);
+    const std::string list = git + " ls-files -z --exclude-standard --others";
+    std::set<std::string> names = names_from(folder, list + " --cached");
+    for (const auto& [outer_folder, outer_git] : repositories_) {
+      if (!folder.string().starts_with((outer_folder / "").string())) continue;
+      // It exits with 1 if nothing is ignored.
+      for (const std::string& name :
+           names_from(folder, list + " | " + outer_git +
+                                  " check-ignore -z --no-index --stdin || [ $? = 1 ]"))
+        names.erase(name);
+    }
+    repositories_[folder] = git;
+    for (const std::string& name : names) {
+      for (fs::path up = name; !up.empty() && kept_.insert(folder / up).second;)
+        up = up.parent_path();
+    }
   }
-  const auto listed = output_of_shell(git + " ls-files -z --cached --others --exclude-standard");
-  if (!listed) {
+  bool has(const fs::path& path) const { return kept_.contains(path); }
+
+ private:
+  [[noreturn]] static void fail(const fs::path& folder) {
     throw Error(
-        fmt::format("--share cannot find out what git ignores in {}; install git, or mend "
-                    "what it has reported above",
+        fmt::format("--share cannot find out what git ignores in {}; install git, or mend what it "
+                    "has reported above",
                     folder.string()));
   }
-  std::set<fs::path> kept;
-  std::istringstream names(*listed);
-  for (std::string name; std::getline(names, name, '\0');) {
-    for (fs::path up = name; !up.empty() && kept.insert(folder / up).second;) up = up.parent_path();
+
+  static std::set<std::string> names_from(const fs::path& folder, const std::string& command) {
+    const auto output = output_of_shell("cd " + shell_words({folder}) + " || exit 2; " + command);
+    if (!output) fail(folder);
+    std::set<std::string> names;
+    std::istringstream in(*output);
+    for (std::string name; std::getline(in, name, '\0');) names.insert(name);
+    return names;
   }
-  return kept;
-}
+
+  // Returns the start of git's commands for it.
+  std::string repository_of(const fs::path& folder) {
+    const bool is_required = is_in_repository_of_its_owner(folder);
+    const auto found = output_of_shell(
+        shell_words({"git", "-C", folder, "rev-parse", "--absolute-git-dir", "--show-toplevel"}) +
+        (is_required ? "" : " 2>/dev/null"));
+    std::string database = scratch_.path() + "/git", top = folder;
+    if (found) {
+      std::istringstream lines(*found);
+      std::getline(std::getline(lines, database), top);
+    } else if (is_required ||
+               !output_of_shell(shell_words({"git", "init", "--quiet", "--bare", database}))) {
+      fail(folder);
+    }
+    return shell_words({"git", "--git-dir=" + database, "--work-tree=" + top});
+  }
+
+  const PrivateFolder scratch_;
+  std::map<fs::path, std::string> repositories_;
+  std::set<fs::path> kept_;  // with the folders above them
+};
 
 // Returns its path within the working folder.
 std::string checked_inclusion(const std::string& typed) {
@@ -98,10 +145,10 @@ class FolderWalk {
 
   void visit(const fs::path& folder, Rules rules) {
     const bool begins_rules = rules == Rules::git ? is_there(folder / ".git")
-                                                  : is_in_repository(folder) ||
+                                                  : is_in_repository_of_its_owner(folder) ||
                                                         is_there(folder / ".gitignore") || has_git_;
     if (rules != Rules::overridden && begins_rules) {
-      kept_.merge(kept_by_git(folder));
+      kept_.add(folder);
       rules = Rules::git;
     }
     std::vector<std::string> names = names_in(folder);
@@ -115,7 +162,7 @@ class FolderWalk {
       if (!is_shareable(inside) || name == "__pycache__" || included_.contains(inside) ||
           (is_folder && (is_there(path / "pyvenv.cfg") || was_run_in(path))))
         continue;
-      const bool is_ignored = rules == Rules::git && !kept_.contains(path);
+      const bool is_ignored = rules == Rules::git && !kept_.has(path);
       if (is_ignored || !(is_folder || fs::is_regular_file(status))) {
         files.left_out.push_back(inside + (is_folder                ? "/"
                                            : fs::is_symlink(status) ? " (a link)"
@@ -143,7 +190,7 @@ class FolderWalk {
   const fs::path root_ = fs::current_path();
   const bool has_git_ = output_of_shell("command -v git").has_value();
   std::set<std::string> included_;
-  std::set<fs::path> kept_;
+  KeptByGit kept_;
   uint64_t bytes_ = 0;
 };
 

@@ -84,12 +84,26 @@ def test_the_shared_files_are_those_that_git_does_not_ignore(way, monkeypatch):
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
     subprocess.run(["sh", "-ec", f"""mkdir project; ({WAYS_TO_IGNORE[way]}); cd project
         git init -q lib; echo own >> lib/.git/info/exclude
-        touch train.py secret lib/code.py lib/own"""], check=True)
+        touch train.py secret lib/code.py lib/own lib/secret"""], check=True)
     with sharing("true") as join:
         join("--yes")
     copy = Path("runs/.shared/true-0")
     assert {str(path.relative_to(copy)) for path in copy.rglob("*") if path.is_file()
             and "runs" not in path.relative_to(copy).parts} == {"train.py", "lib/code.py"}
+
+
+@pytest.mark.parametrize("planted", ["mkdir .git", "git init -q; git add -f project/secret; "
+                                     "git config core.fsmonitor \"touch $PWD/ran\""])
+def test_another_users_repository_above_the_folder_counts_for_nothing(planted):
+    needs("git")
+    if os.geteuid():
+        pytest.skip("needs root")
+    subprocess.run(["sh", "-ec", f"""mkdir project; touch project/train.py project/secret
+        echo secret > project/.gitignore; {planted}; chown -R nobody .git"""], check=True)
+    with sharing("true") as join:
+        join("--yes")
+    assert set(os.listdir("runs/.shared/true-0")) - {"runs"} == {"train.py"}
+    assert not Path("ran").exists()
 
 
 def test_a_refusal_recalls_the_ignored_data_which_an_option_adds(network):
