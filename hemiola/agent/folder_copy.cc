@@ -13,15 +13,12 @@
 #include "hemiola/control/uploads.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/human.h"
-#include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
 namespace {
 
-constexpr const char* kCopiesFolder = "runs/.shared";
-constexpr const char* kListingEnding = ".listing";
 constexpr uint32_t kModeBits = 0777;
 
 void require_valid_snapshot(bool is_valid) {
@@ -48,14 +45,19 @@ uint32_t mode_of(const std::string& path) {
   return static_cast<uint32_t>(std::filesystem::status(path).permissions()) & kModeBits;
 }
 
-std::optional<Listing> listing_of_copy(const std::string& folder) {
-  if (!folder_of(folder).ends_with(kCopiesFolder)) return std::nullopt;
-  return decode_as<Listing>(read_regular_file(folder + kListingEnding));
+void finish_pack(Publisher& pack, uint64_t bytes_of_files, const Listing& listing) {
+  const Bytes encoded = encode_message(listing);
+  const PackRange end{bytes_of_files, encoded.size()};
+  pack.write(encoded.data(), encoded.size());
+  pack.write(&end, sizeof end);
+  pack.commit();
 }
+
+std::string pack_of_copy(const std::string& folder) { return folder + ".pack"; }
 
 FolderCopy::FolderCopy(const std::string& job_name) {
   std::tie(path_, lock_) =
-      lock_numbered_folder(std::filesystem::absolute(kCopiesFolder),
+      lock_numbered_folder(std::filesystem::absolute("runs/.shared"),
                            [&](int n) { return fmt::format("{}-{}", as_file_name(job_name), n); });
   lock_path_ = path_ + ".lock";
   make_folders(path_, disk());
@@ -95,9 +97,21 @@ std::optional<Fetch> FolderCopy::on(const Chunk& chunk) {
   } else {
     write(file, content);
   }
+  if (missing_.empty()) write_pack();
   // The agent takes files for results if they are not older than itself, by a coarse clock.
   if (missing_.empty()) ::usleep(20'000);
   return is_listing ? request() : std::nullopt;
+}
+
+void FolderCopy::write_pack() const {
+  Publisher pack(pack_of_copy(path_));
+  uint64_t bytes = 0;
+  for (const Listing::File& file : listing_.files) {
+    const std::string content = read_regular_file(path_ + "/" + file.path);
+    pack.write(content.data(), content.size());
+    bytes += content.size();
+  }
+  finish_pack(pack, bytes, listing_);
 }
 
 void FolderCopy::require_safe(const Listing::File& file) const {
@@ -146,7 +160,7 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
       read_regular_file(lock_path_) != version_ && set_aside_all_but(*listing);
   std::ignore = ::ftruncate(lock_.get(), 0);
   write_all(lock_, version_, lock_path_);
-  publish_file(path_ + kListingEnding, encoded_listing);
+  listing_ = *listing;
 
   uint64_t offset = 0, missing_bytes = 0;
   for (const Listing::File& file : listing->files) {

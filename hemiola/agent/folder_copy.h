@@ -7,6 +7,7 @@
 
 #include "hemiola/control/messages.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/unstable/io/publish.h"
 
 namespace hemiola::fleet {
 
@@ -14,8 +15,10 @@ namespace hemiola::fleet {
 bool is_shareable(const std::string& relative_path);
 // The nine bits of its permissions.
 uint32_t mode_of(const std::string& path);
-// What was shared, if `folder` is a FolderCopy.
-std::optional<Listing> listing_of_copy(const std::string& folder);
+// Appends the listing to the files of a pack, and then its PackRange.
+void finish_pack(Publisher& pack, uint64_t bytes_of_files, const Listing& listing);
+// A FolderCopy keeps the files as they have arrived, in case its machine becomes the launcher.
+std::string pack_of_copy(const std::string& folder);
 
 // All methods throw Error.
 class FolderCopy {
@@ -41,12 +44,14 @@ class FolderCopy {
   void adopt(const std::string& encoded_listing);
   // Returns whether there was anything.
   bool set_aside_all_but(const Listing& listing) const;
+  void write_pack() const;
   void require_safe(const Listing::File& file) const;
   void write(const Listing::File& file, const std::string& content) const;
 
   std::string path_, lock_path_;
   net::Fd lock_;         // the file has the last version_
   std::string version_;  // names the run and its listing
+  Listing listing_;
   std::deque<Missing> missing_;
   std::string received_;  // of the first of these
   std::string summary_;

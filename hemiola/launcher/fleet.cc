@@ -77,15 +77,14 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       token_(files_ ? files_->choose_token(start.token) : random_token()),
       key_(files_ ? files_->key() : net::SigningKey(random_secret())),
       inherited_(files_ ? attempt_to_inherit(*files_, start.copy) : SavedAttempt()),
-      has_predecessor_(!start.copy.empty() || inherited_.id != 0),
+      is_from_copy_(!start.copy.empty()),
+      has_predecessor_(is_from_copy_ || inherited_.id != 0),
       started_at_(steady_now()),
       address_(listening_address(options)),
       connector_(
           token_, kLauncherName,
           address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
-      packed_(options.shares_folder ? pack_working_folder(files_->pack_file(), options.included,
-                                                          token_, !inherited_.processes.empty())
-                                    : PackNotices()),
+      packed_(pack_folder()),
       shared_(options.shares_folder
                   ? std::optional<SharedFolder>(std::in_place, files_->pack_file(), options.command)
                   : std::nullopt),
@@ -104,6 +103,13 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
     notice(fmt::format("{} has started {} tasks; the first one listens on port {}",
                        options.task->scheduler, options.task->size, connector_.port()));
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
+}
+
+PackNotices Fleet::pack_folder() const {
+  if (!options_.shares_folder) return {};
+  const std::string pack = files_->pack_file();
+  if (auto adopted = is_from_copy_ ? adopt_pack_of_copy(pack) : std::nullopt) return *adopted;
+  return pack_working_folder(pack, options_.included, token_, !inherited_.processes.empty());
 }
 
 Welcome Fleet::make_welcome(const Flags& flags) const {

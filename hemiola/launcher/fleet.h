@@ -73,6 +73,7 @@ class Fleet {
     return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
   }
   bool awaits_tasks();
+  PackNotices pack_folder() const;
   void follow_progress();
   // Returns true if there may be more to send at once.
   bool send_bulk(Connection& to);
@@ -104,7 +105,7 @@ class Fleet {
   const std::string token_;
   const net::SigningKey key_;
   const SavedAttempt inherited_;
-  const bool has_predecessor_;
+  const bool is_from_copy_, has_predecessor_;
   const Instant started_at_;
   const net::Address address_;  // at which it listens, if it does
   net::Connector connector_;

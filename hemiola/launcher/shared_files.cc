@@ -123,10 +123,9 @@ std::string checked_inclusion(const std::string& typed) {
 
 class FolderWalk {
  public:
-  FolderWalk(const std::vector<std::string>& included, IsNew is_new, bool takes_rest)
-      : is_new_(std::move(is_new)) {
+  FolderWalk(const std::vector<std::string>& included, IsNew is_new) : is_new_(std::move(is_new)) {
     for (const std::string& typed : included) included_.insert(checked_inclusion(typed));
-    if (takes_rest && !included_.contains(".")) visit(root_, Rules::none_so_far);
+    if (!included_.contains(".")) visit(root_, Rules::none_so_far);
     for (const std::string& path : included_) {
       if (fs::is_directory(path)) {
         visit((root_ / path).lexically_normal(), Rules::overridden);
@@ -227,13 +226,7 @@ std::string SharedFiles::summary() const {
 }
 
 SharedFiles choose_shared_files(const std::vector<std::string>& included, const IsNew& is_new) {
-  const std::optional<Listing> listing = listing_of_copy(fs::current_path());
-  if (!listing) return FolderWalk(included, is_new, true).files;
-  std::vector<std::string> paths = included;
-  for (const Listing::File& file : listing->files) {
-    if (is_regular_file(file.path)) paths.push_back(file.path);
-  }
-  return FolderWalk(paths, is_new, false).files;
+  return FolderWalk(included, is_new).files;
 }
 
 bool has_private_key(const std::string& path, std::string_view content) {

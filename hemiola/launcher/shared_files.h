@@ -22,8 +22,7 @@ struct SharedFiles {
 };
 
 // Leaves out hidden files, links, virtual environments and runs, and unless they are `included`,
-// the files that git ignores or that are new. In a machine's copy of a shared folder it takes those
-// that were shared, because the job has added its own since. Throws Error.
+// the files that git ignores or that are new. Throws Error.
 using IsNew = std::function<bool(const std::string& path)>;
 SharedFiles choose_shared_files(const std::vector<std::string>& included, const IsNew& is_new);
 

@@ -14,8 +14,6 @@
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
 
-// The pack ends with the PackRange of its Listing.
-
 namespace hemiola::fleet {
 namespace {
 
@@ -41,7 +39,7 @@ bool has_token(const std::string& path, std::string_view content, const std::str
 Listing write_pack(const std::string& pack, SharedFiles& files, const std::string& token) {
   Listing listing;
   Publisher out(pack);
-  PackRange end;
+  uint64_t bytes = 0;
   for (const auto& [path, size] : std::exchange(files.sizes, {})) {
     if (::access(path.c_str(), R_OK) != 0)
       throw Error(
@@ -53,15 +51,11 @@ Listing write_pack(const std::string& pack, SharedFiles& files, const std::strin
       files.left_out.push_back(path + " (a private key)");
     } else {
       out.write(content.data(), content.size());
-      end.offset += files.sizes[path] = content.size();
+      bytes += files.sizes[path] = content.size();
       listing.files.push_back({path, content.size(), hash_bytes(content), mode_of(path)});
     }
   }
-  const Bytes encoded = encode_message(listing);
-  end.bytes = encoded.size();
-  out.write(encoded.data(), encoded.size());
-  out.write(&end, sizeof end);
-  out.commit();
+  finish_pack(out, bytes, listing);
   return listing;
 }
 
@@ -91,8 +85,15 @@ PackNotices pack_working_folder(const std::string& pack, const std::vector<std::
   }
   if (!changed.empty())
     notices.summary +=
-        "\n  changed, except for the nodes that are still running: " + first_few(changed);
+        "\n  changed, except on machines whose nodes are still running: " + first_few(changed);
   return notices;
+}
+
+std::optional<PackNotices> adopt_pack_of_copy(const std::string& pack) {
+  const std::string kept = pack_of_copy(fs::current_path());
+  if (!is_regular_file(kept)) return std::nullopt;
+  fs::copy_file(kept, pack, fs::copy_options::overwrite_existing);
+  return PackNotices{"sharing the files as this machine has got them from the previous launcher"};
 }
 
 SharedFolder::SharedFolder(const std::string& pack, const std::vector<std::string>& command)

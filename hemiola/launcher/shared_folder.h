@@ -21,6 +21,10 @@ struct PackNotices {
 PackNotices pack_working_folder(const std::string& pack, const std::vector<std::string>& included,
                                 const std::string& token, bool takes_over);
 
+// For a machine that replaces the launcher, whose job has changed the folder since it arrived.
+// Returns nothing unless the working folder is a FolderCopy.
+std::optional<PackNotices> adopt_pack_of_copy(const std::string& pack);
+
 class SharedFolder {
  public:
   // Throws Error.

@@ -42,7 +42,7 @@ class Sharing : public testing::Test {
 
   // Returns the machine's files. Each chunk is lost with its channel with the given probability.
   Files share(double loss = 0) {
-    std::filesystem::current_path(from_);
+    std::filesystem::current_path(launcher_.path(""));
     reminder_ =
         pack_working_folder(launcher_.path(".pack"), included_, "the token", takes_over_).reminder;
     const SharedFolder shared(launcher_.path(".pack"), {"true"});
@@ -69,7 +69,6 @@ class Sharing : public testing::Test {
   uint64_t received_ = 0;  // of files
   std::string run_id_ = "1";
   bool takes_over_ = false;
-  Path from_ = launcher_.path("");
   std::vector<std::string> included_;
   std::string reminder_;
 };
@@ -180,19 +179,14 @@ TEST_F(Sharing, Without_git_only_a_folder_without_its_rules_is_sent) {
   ::setenv("PATH", path.c_str(), 1);
 }
 
-TEST_F(Sharing, A_machine_that_becomes_the_launcher_shares_what_it_has_got_and_nothing_else) {
-  put(".gitignore", "data/\n");
-  for (const char* name : {"train.py", "data/small"}) put(name, "x");
-  included_ = {"data/small"};
-  const Files files = share();
-  const uint64_t hash = SharedFolder(launcher_.path(".pack"), {}).job().hash;
-  const FolderCopy own = new_copy();
-  std::ofstream(own.path() + "/data/large") << "x";
-  std::filesystem::resize_file(own.path() + "/data/large", Listing::kMaxBytes + 1);
-  from_ = own.path();
-  included_.clear();
-  EXPECT_EQ(share(), files);
-  EXPECT_EQ(SharedFolder(launcher_.path(".pack"), {}).job().hash, hash);
+TEST_F(Sharing, A_machine_that_becomes_the_launcher_shares_what_it_has_got) {
+  for (const char* name : {"train.py", "data/sample"}) put(name, name);
+  share();
+  EXPECT_FALSE(adopt_pack_of_copy(machine_.path("pack")));
+  std::filesystem::current_path(new_copy().path());
+  std::filesystem::resize_file("data/sample", Listing::kMaxBytes + 1);
+  EXPECT_TRUE(adopt_pack_of_copy(machine_.path("pack")));
+  EXPECT_EQ(machine_.read("pack"), launcher_.read(".pack"));
 }
 
 TEST_F(Sharing, A_folder_that_is_too_large_is_refused) {
