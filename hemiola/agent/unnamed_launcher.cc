@@ -12,17 +12,18 @@ namespace {
 // Whether it names one file that the launcher has sent. A comma would begin another path.
 bool is_sent_input(const NamedSetting& setting) {
   const std::filesystem::path path = setting.text;
-  return setting.where == kCopiedInput && path.lexically_normal() == path &&
+  return setting.key.starts_with("data.") && path.lexically_normal() == path &&
          path.parent_path().parent_path() == kInputsFolder &&
          setting.text.find(',') == std::string::npos;
 }
 
 }  // namespace
 
-std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup) {
-  const StartupMessage original = decode_startup_message(Bytes::copy_of(named.startup));
+std::set<std::string> keep_paths_and_variables(const StartupMessage& original,
+                                               const std::vector<std::string>& pathless_settings,
+                                               StartupMessage& startup) {
   const auto may_change = [&](const NamedSetting& setting) {
-    return std::ranges::count(named.pathless_settings, setting.key) > 0;
+    return std::ranges::count(pathless_settings, setting.key) > 0;
   };
   std::vector<NamedSetting> settings;
   std::set<std::string> overruled;
@@ -38,8 +39,13 @@ std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup)
     }
   }
   startup.settings = std::move(settings);
-  startup.user_program = original.user_program;
   startup.thread_count = original.thread_count;
+  return overruled;
+}
+
+std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup) {
+  const StartupMessage original = decode_startup_message(Bytes::copy_of(named.startup));
+  startup.user_program = original.user_program;
   startup.place.on_one_machine = original.place.on_one_machine;
   Flags& flags = startup.flags;
   flags.run_folder = original.flags.run_folder;
@@ -50,7 +56,7 @@ std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup)
                                                  : original.flags.run_folder + "/checkpoints/" +
                                                        checkpoint_name(flags.resume.number);
   }
-  return overruled;
+  return keep_paths_and_variables(original, named.pathless_settings, startup);
 }
 
 }  // namespace hemiola::fleet

@@ -15,5 +15,9 @@ namespace hemiola::fleet {
 // Replaces whatever in `startup` could choose a variable or a path by what the named launcher has
 // chosen. Returns the names of the settings that it has overruled. Throws Error.
 std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup);
+// The part of that for the settings and variables, which must be equal on all nodes.
+std::set<std::string> keep_paths_and_variables(const StartupMessage& original,
+                                               const std::vector<std::string>& pathless_settings,
+                                               StartupMessage& startup);
 
 }  // namespace hemiola::fleet

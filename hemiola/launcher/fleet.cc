@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "hemiola/agent/agent.h"
+#include "hemiola/agent/unnamed_launcher.h"
 #include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
@@ -112,6 +113,15 @@ PackNotices Fleet::pack_folder() const {
   return pack_working_folder(pack, options_.included, token_, !inherited_.processes.empty());
 }
 
+// The machines of the lost launcher keep its paths and variables, so new ones must get the same.
+StartupMessage Fleet::common_startup(const Flags& flags) const {
+  StartupMessage common = common_startup_message(config_, flags, options_);
+  if (is_from_copy_ && inherited_.id != 0)
+    keep_paths_and_variables(decode_startup_message(Bytes::copy_of(inherited_.startup)),
+                             config_.pathless, common);
+  return common;
+}
+
 Welcome Fleet::make_welcome(const Flags& flags) const {
   return {.run_id = flags.run_id,
           .run_folder = flags.run_folder,
@@ -127,7 +137,7 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
           .job_words = options_.job_words,
           .shared = shared_ ? std::optional(shared_->job()) : std::nullopt,
-          .startup = as_text(encode(common_startup_message(config_, flags, options_))),
+          .startup = as_text(encode(common_startup(flags))),
           .pathless_settings = config_.pathless};
 }
 
@@ -244,7 +254,7 @@ uint32_t Fleet::begin(const Flags& flags) {
     return roster_.common_startup().nodes;
   }
   last_notice_.clear();
-  StartupMessage common = common_startup_message(config_, flags, options_);
+  StartupMessage common = common_startup(flags);
   common.place.secret = random_secret();
   // A scheduler's machines may have more GPUs than the first.
   const bool takes_all = options_.task && !config_.has_named("cluster.max_nodes");

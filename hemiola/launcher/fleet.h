@@ -77,6 +77,7 @@ class Fleet {
   void follow_progress();
   // Returns true if there may be more to send at once.
   bool send_bulk(Connection& to);
+  StartupMessage common_startup(const Flags& flags) const;
   Welcome make_welcome(const Flags& flags) const;
   void print_how_to_join(bool was_token_given) const;
   std::string copy_of_input(size_t index) const;

@@ -499,6 +499,26 @@ def test_a_survivor_becomes_the_launcher_with_the_command_that_it_prints(network
         assert len(notes(f"epochs-{machine.name}")) == len(set(notes(f"epochs-{machine.name}")))
 
 
+def test_a_successor_gives_new_machines_the_paths_and_threads_of_the_old_ones(network, fleet,
+                                                                              monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setitem(ENVIRONMENT, "OMP_NUM_THREADS", "3")
+        fleet.listen(IMPATIENT, "job.name=first")
+    monkeypatch.delitem(ENVIRONMENT, "OMP_NUM_THREADS")
+    agents = [fleet.add(a := network.public("a"))]
+    fleet.home.vanish()
+    words = wait_until(lambda: printed_command(a))
+    fleet.home, fleet.run = a, a.disk / "runs/second/1"
+    fleet.launcher = fleet.start(a, *[word.replace("=first", "=second") for word in words])
+    wait_until(lambda: "taking over" in log_of(a))
+    os.kill(int(notes("processes")[-1].split(",")[0]), signal.SIGKILL)  # a new attempt begins
+    fleet.wait_until(lambda: len(notes("starts")) == 2)
+    agents.append(fleet.add(b := network.public("b")))
+    assert all(b"\0OMP_NUM_THREADS=3\0" in Path(f"/proc/{pid}/environ").read_bytes()
+               for pid in b.processes("python"))
+    fleet.finish(*agents)
+
+
 def test_machines_stay_with_the_successor_when_the_old_launcher_returns(network, fleet):
     fleet.listen(IMPATIENT)
     old, (a, b) = fleet.launcher, map(network.public, "ab")
