@@ -32,8 +32,10 @@ void render_report(const std::string& run) try {
 
 bool is_outdated_by(const std::filesystem::path& file, const std::filesystem::path& newer) {
   std::error_code error;
-  if (!std::filesystem::is_regular_file(file, error) ||
-      last_write_time(file, error) >= last_write_time(newer, error))
+  if (!std::filesystem::is_regular_file(file, error)) return false;
+  // A time in the future is from before the clock was set back.
+  const auto written = last_write_time(file, error);
+  if (written >= last_write_time(newer, error) && written <= decltype(written)::clock::now())
     return false;
   std::ifstream a(file, std::ios::binary), b(newer, std::ios::binary);
   using Bytes = std::istreambuf_iterator<char>;

@@ -419,6 +419,8 @@ TEST_F(Uploads, A_delivered_file_is_copied_as_it_is_even_if_the_launcher_sees_it
 
 TEST_F(Uploads, An_older_file_at_the_path_of_a_result_is_noticed_but_not_replaced) {
   write(run_ + "/files/out/model", "new");
+  fs::last_write_time(run_ + "/files/out/model",
+                      fs::file_time_type::clock::now() - std::chrono::minutes(1));
   EXPECT_EQ(results_.find_outdated_file(), "");
   const auto passes = [&](const char* content, int age) {
     write(machine_.path("out/model"), content);
@@ -426,7 +428,8 @@ TEST_F(Uploads, An_older_file_at_the_path_of_a_result_is_noticed_but_not_replace
     return results_.find_outdated_file().empty();
   };
   EXPECT_TRUE(passes("new", 1));
-  EXPECT_TRUE(passes("newer", -1));
+  EXPECT_TRUE(passes("newer", 0));
+  EXPECT_FALSE(passes("from before the clock was set back", -1));
   EXPECT_FALSE(passes("old", 1));
   EXPECT_EQ(machine_.read("out/model"), "old");
 }
