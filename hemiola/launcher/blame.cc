@@ -91,6 +91,11 @@ void Blame::on_recovery() {
   faults_in_a_row_ = 0;
 }
 
+void Blame::on_stop(Instant now) {
+  on_recovery();
+  victim_end_ = last_other_end_ = now;  // for processes that have reported, and exit later
+}
+
 void Blame::on_end(const ProcessState& p, bool is_proven, Instant started, Instant ended) {
   const LastWork& work = p.report.last_work;
   if (p.ending() == Ending::finished) last_loop_end_ = std::max(last_loop_end_, work.loop_end);

@@ -57,6 +57,8 @@ class Blame {
   void on_end(const ProcessState& p, bool is_proven, Instant started, Instant ended);
   // A new process has advanced the job, which has thus got over the ends so far.
   void on_recovery();
+  // The user stops a job that would have continued, so earlier ends explain no later failure.
+  void on_stop(Instant now);
   // The job has failed for good, so later ends are only consequences.
   void on_job_failed() { has_failed_ = true; }
 

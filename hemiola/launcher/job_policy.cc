@@ -49,6 +49,14 @@ bool JobPolicy::is_active(const ProcessState& p) const {
   return p.ending() == Ending::none && is_member(p) && (has_begun_ || !p.joins_later);
 }
 
+void JobPolicy::on_signal(int signal, Instant now) {
+  if (signal_ == 0 && (!ending_since_ || restart() != Result::Restart::no)) {
+    faults_count_from_ = now;
+    blame_.on_stop(now);
+  }
+  signal_ = signal;
+}
+
 void JobPolicy::on_removed(uint32_t node) {
   nodes_[node].is_wanted = false;
   nodes_[node].restart_at.reset();
@@ -114,7 +122,7 @@ void JobPolicy::observe(const ProcessState& p, Instant now) {
   if (ending == Ending::stopped && is_member(p)) success_ = Ending::stopped;
   has_begun_ = has_begun_ || p.report.advanced || success_ == Ending::finished;
   if (p.report.joined || !p.user_program) may_warn_of_no_join_ = false;
-  if (p.got_signal && is_member(p)) has_signalled_program_ = true;
+  if (p.got_signal && is_member(p) && !p.is_fault()) has_signalled_program_ = true;
 }
 
 void JobPolicy::on_end(const ProcessState& p, Instant now) {
@@ -149,6 +157,7 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
   if (is_fatal || (has_begun_ && is_member(p))) {
     std::erase_if(unresolved_, [&](const ProcessState& other) { return other.node == p.node; });
     unresolved_.push_back(p);
+    node.unresolved_at = since.reported.value_or(now);
   }
 }
 
@@ -217,6 +226,7 @@ std::optional<Blame::Verdict> JobPolicy::verdict() const {
   if (kills_all_ && success_ == Ending::none) return std::nullopt;
   std::vector<ProcessState> ends = unresolved_;
   std::erase_if(ends, [this](const ProcessState& p) {
+    if (p.is_fault() && nodes_.at(p.node).unresolved_at < faults_count_from_) return true;
     return success_ != Ending::none && p.ending() != Ending::failed_after_job &&
            !(p.ending() == Ending::failed && is_proven(p));
   });
@@ -259,7 +269,9 @@ JobPolicy::Result JobPolicy::result() const {
   if (has_signalled_program_) return {128 + signal_};
   if (success_ == Ending::finished || never_joined_ >= options_.nodes) return {kDoneStatus};
   if (kills_all_ || (signal_ != 0 && !has_begun_)) return {kStoppedEarlyStatus};
-  return {kRetryStatus, {{ErrorCode::unavailable, "no node of the job is left"}}, restart()};
+  const char* reason = signal_ != 0 ? "the job has stopped, but no node could save its progress"
+                                    : "no node of the job is left";
+  return {kRetryStatus, {{ErrorCode::unavailable, reason}}, restart()};
 }
 
 }  // namespace hemiola

@@ -7,6 +7,8 @@
 //    only for as long as the others have not removed that member.
 //  - A process that may be saving is killed only after `patience`, or after a second signal.
 //  - A process that hangs or is suspended outside the job is replaced after `hang_limit`.
+//  - The result of a stop is whether the members have saved. A fault before it counts only if it
+//    would have ended the job without a restart.
 //
 // Replacements could keep a hopeless job alive for ever. So they start only while a *proven* member
 // runs, one that has begun the job or has advanced it, and the job fails when one work item has
@@ -67,7 +69,7 @@ class JobPolicy {
   // call: at most one per node. `stored` has no members until the job has begun.
   Actions update(std::span<const ProcessState> processes, const Membership& stored, Instant now);
 
-  void on_signal(int signal) { signal_ = signal; }
+  void on_signal(int signal, Instant now);
   void on_second_signal() { kills_all_ = true; }
   // The user adds a node, which the caller starts, or takes one out of the job.
   void on_added(uint32_t node) { nodes_.erase(node); }
@@ -91,6 +93,7 @@ class JobPolicy {
     std::optional<Instant> restart_at;
     std::string notice;      // of its last end, until it is clear that the job goes on
     Duration longest_start;  // that its earlier processes have spent before joining
+    Instant unresolved_at;   // of its entry in unresolved_
   };
 
   bool is_proven(const ProcessState& p) const;
@@ -116,6 +119,7 @@ class JobPolicy {
   Ending success_ = Ending::none;        // or finished or stopped
   std::optional<Instant> ending_since_;  // reset if the members go on after all
   int signal_ = 0;
+  Instant faults_count_from_;  // the time of the signal, unless the job had failed by then
   bool kills_all_ = false, has_signalled_program_ = false;
 
   uint32_t never_joined_ = 0;  // nodes whose program has succeeded without the job

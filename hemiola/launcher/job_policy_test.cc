@@ -239,7 +239,7 @@ class ModelJob {
   void finish_without_leader(int code, bool in_collective = false) {
     if (!end_leader({.loop_end = kLastLoopEnd, .in_collective = in_collective}, code)) return;
     if (random_.chance(0.9)) return;  // a replacement may arrive in time
-    if (fate_ == Fate::is_stopped_after_training) policy_->on_signal(SIGTERM);
+    if (fate_ == Fate::is_stopped_after_training) policy_->on_signal(SIGTERM, now_);
     end_job(kDoneStatus);
   }
 
@@ -249,7 +249,7 @@ class ModelJob {
     Process& leader = *all.front();
     switch (fate_) {
       case Fate::is_stopped:
-        policy_->on_signal(SIGTERM);
+        policy_->on_signal(SIGTERM, now_);
         if (all.size() > 1) fail_somehow(leader);
         return end_job(kStoppedEarlyStatus);
       case Fate::fails_after_training:
@@ -410,6 +410,121 @@ TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_
   processes[0].running = false;
   policy.update({processes, 1}, {}, Instant{} + seconds(2));
   EXPECT_EQ(policy.result().restart, JobPolicy::Result::Restart::no);
+}
+
+// A job that has advanced on all its nodes. Each call lets the policy see it one second later.
+class StoppedJob {
+ public:
+  explicit StoppedJob(uint32_t nodes)
+      : policy_({nodes, true, seconds(600), kHangLimit, true}, history_) {
+    for (uint32_t n = 0; n < nodes; ++n) {
+      add(n).report = {.joined = true, .advanced = true};
+      membership_.members.push_back({.node = NodeId{n}, .instance = instances_});
+    }
+    update();
+  }
+
+  void crash(uint32_t node) { end(node, 128 + SIGSEGV); }
+  void report(uint32_t node, NodeOutcome outcome) {
+    processes_.at(node).report.outcome = std::move(outcome);
+    update();
+  }
+  void end(uint32_t node, int exit_code = 1) {
+    processes_.at(node).running = false;
+    processes_.at(node).exit_code = exit_code;
+    update();
+  }
+  void remove_member(uint32_t node) {
+    std::erase_if(membership_.members, [=](const Member& m) { return m.node.value == node; });
+    update();
+  }
+  void suspend(uint32_t node) { processes_.at(node).suspended = true; }
+  void stop() {
+    policy_.on_signal(SIGINT, now_ + milliseconds(1));
+    for (auto& [node, p] : processes_) p.got_signal = !p.report.joined || p.report.outcome;
+    update();
+  }
+
+  // Processes that have reported an outcome exit, and the policy has to end the others.
+  int exit_code() {
+    for (auto& [node, p] : processes_) p.running = !p.report.outcome;
+    for (int i = 0; i < 1000 && !processes_.empty(); ++i) update();
+    EXPECT_TRUE(processes_.empty());
+    EXPECT_EQ(policy_.result().restart, JobPolicy::Result::Restart::no);
+    return policy_.result().exit_code;
+  }
+
+ private:
+  ProcessState& add(uint32_t node) {
+    return processes_[node] = {
+               .node = node, .instance = ++instances_, .user_program = true, .running = true};
+  }
+
+  void update() {
+    std::vector<ProcessState> seen;
+    for (const auto& [node, p] : processes_) seen.push_back(p);
+    const JobPolicy::Actions actions = policy_.update(seen, membership_, now_ = now_ + seconds(1));
+    std::erase_if(processes_, [](const auto& entry) { return !entry.second.running; });
+    for (const uint32_t node : actions.start) add(node).joins_later = true;
+    for (const uint32_t node : actions.kill) {
+      processes_.at(node).running = false;
+      processes_.at(node).killed_by_supervisor = true;
+    }
+  }
+
+  FailureHistory history_;
+  JobPolicy policy_;
+  std::map<uint32_t, ProcessState> processes_;
+  Membership membership_;
+  uint64_t instances_ = 0;
+  Instant now_;
+};
+
+TEST(JobPolicy, Crashes_before_a_stop_do_not_change_its_exit_code) {
+  const NodeOutcome outcomes[] = {{kStoppedEarlyStatus},
+                                  {kRetryStatus, ErrorCode::cut_off},
+                                  {kRetryStatus, ErrorCode::unavailable},
+                                  {kRetryStatus, ErrorCode::disk_full},
+                                  {kFailedStatus, ErrorCode::job_failed}};
+  for (const NodeOutcome& outcome : outcomes) {
+    for (const bool is_paused : {false, true}) {  // then the crashed nodes remain members
+      StoppedJob job(3);
+      for (const uint32_t node : {1u, 2u}) {
+        job.crash(node);
+        if (!is_paused) job.remove_member(node);
+      }
+      job.stop();
+      job.report(0, outcome);
+      EXPECT_EQ(job.exit_code(), outcome.status) << to_string(outcome.code) << ", " << is_paused;
+    }
+  }
+}
+
+TEST(JobPolicy, A_stop_that_no_node_could_save_asks_for_a_retry_whatever_has_failed_before) {
+  for (const bool throws : {false, true}) {
+    StoppedJob job(2);
+    job.suspend(0);
+    throws ? job.report(1, {kNodeOnlyFailureStatus}) : job.crash(1);
+    job.stop();
+    EXPECT_EQ(job.exit_code(), kRetryStatus) << throws;
+  }
+}
+
+TEST(JobPolicy, A_stop_in_place_of_a_restart_asks_for_a_retry) {
+  StoppedJob job(1);
+  job.crash(0);
+  job.stop();
+  EXPECT_EQ(job.exit_code(), kRetryStatus);
+}
+
+TEST(JobPolicy, A_stop_hides_neither_crashes_that_have_ended_the_job_nor_those_while_it_saves) {
+  for (const bool stops_first : {false, true}) {
+    StoppedJob job(2);
+    if (stops_first) job.stop();
+    job.crash(0), job.crash(1);
+    if (!stops_first) job.stop();
+    EXPECT_EQ(job.exit_code(), 128 + SIGSEGV) << stops_first;
+  }
 }
 
 }  // namespace

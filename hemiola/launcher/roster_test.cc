@@ -131,7 +131,7 @@ class ModelFleet {
   // The user resumes as soon as the launcher has exited.
   void stop() {
     is_stopping_ = true;
-    policy_->on_signal(SIGTERM);
+    policy_->on_signal(SIGTERM, now_);
     roster_->stop(SIGTERM);
   }
 

@@ -85,7 +85,9 @@ class Supervisor {
       for (uint32_t n = 0; n < first_nodes_; ++n) start_node(n, false);
     }
     while (!processes_.empty() || !failed_starts_.empty() || !policy_.is_ending()) handle_events();
-    while (roster_.is_collecting() && !job_.signals.has_second()) job_.wait();
+    while (roster_.is_collecting() && !job_.signals.has_second()) {
+      if (job_.wait()) policy_.on_signal(job_.signals.first(), steady_now());
+    }
     JobPolicy::Result result = policy_.result();
     job_.fleet.end(result);
     if (job_.signals.first() == 0) return result;
@@ -153,7 +155,7 @@ class Supervisor {
 
   void handle_events() {
     if (job_.wait([this](const ControlRequest& request) { return on_request(request); })) {
-      policy_.on_signal(job_.signals.first());
+      policy_.on_signal(job_.signals.first(), steady_now());
       roster_.stop(job_.signals.first());
     }
     if (job_.signals.has_second()) policy_.on_second_signal();
