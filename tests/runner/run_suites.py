@@ -13,6 +13,7 @@ import xml.etree.ElementTree as xml
 from collections import Counter
 from pathlib import Path
 
+from passed_suites import PassedSuites, hash_of_sources
 from tiers import ROOT, TIERS, Suite, TierError, read_suites
 
 PROCESSORS = len(os.sched_getaffinity(0))
@@ -129,7 +130,7 @@ def may_start(group, running_groups):
     return len(running_groups) < PARALLEL and running_groups.count(group) < GROUP_LIMITS[group]
 
 
-def run(suites, tiers, folder):
+def run(suites, tiers, folder, on_finish=lambda path, results: None):
     waiting, running, results = list(suites), [], []
     try:
         while waiting or running:
@@ -140,10 +141,21 @@ def run(suites, tiers, folder):
             time.sleep(0.1)
             for execution in [other for other in running if other.is_over()]:
                 running.remove(execution)
-                results += execution.finish()
+                found = execution.finish()
+                on_finish(execution.suite.path, found)
+                results += found
     finally:
         for execution in running:
             execution.kill()
+    return results
+
+
+def continue_run(suites, tiers, folder, passed):
+    """Like run(), but a suite that has passed before an interruption keeps its results."""
+    results = [result for found in passed.results.values() for result in found]
+    results += run([suite for suite in suites if suite.path not in passed.results], tiers, folder,
+                   passed.add)
+    passed.forget()
     return results
 
 
@@ -151,7 +163,8 @@ def main():
     parser = argparse.ArgumentParser("scripts/test.sh", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--gate", action="store_true", help="what .ci/run adds to the quick tier")
-    choice.add_argument("--all", action="store_true", help="every test, with all seeds")
+    choice.add_argument("--all", action="store_true",
+                        help="every test, with all seeds; continues an interrupted run")
     parser.add_argument("suites", nargs="*", help="such as build/table_test, to run only these")
     options = parser.parse_args()
     name = "gate" if options.gate else "all" if options.all or options.suites else "quick"
@@ -164,13 +177,15 @@ def main():
     is_quick = name == "quick" or not any(suite.has_tests_in(TIERS[1:]) for suite in suites)
     environment = "quick" if is_quick else "all"
     print(f"building {len(suites)} test suites", flush=True)
+    sources = hash_of_sources(ROOT) if options.all and not options.suites else None
     build(suites, environment)
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or each process compiles PyTorch anew
     os.environ.update(PATH=f"{ROOT}/build/env/{environment}/bin:{os.environ['PATH']}",
                       PYTHONPATH=str(ROOT / "tests/runner"), OMP_NUM_THREADS="1")
     if options.all:
         os.environ["HEMIOLA_ALL_SEEDS"] = "1"
-    results = run(suites, tiers, folder)
+    results = (continue_run(suites, tiers, folder, PassedSuites(ROOT, sources)) if sources
+               else run(suites, tiers, folder))
 
     for outcome, test in sorted(results, reverse=True):
         if outcome != "passed":
