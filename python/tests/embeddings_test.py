@@ -424,8 +424,11 @@ def test_a_job_starts_from_pretrained_vectors_and_its_export_rejects_a_different
     vectors, first, second = torch.randn(len(IDS), 2), make(), make()
     hemiola.torch.write_model("pretrained", first, {"a": (IDS, vectors)})
     run = join(second, torch.optim.SGD(second.parameters()), resume="pretrained")
-    run.save("dense.safetensors")
+    with pytest.warns(UserWarning, match="dense.safetensors lacks the rows of `a`") as warned:
+        run.save("dense.safetensors")
+        run.save("again.safetensors")
     folder, served = run.finish().folder, make()
+    assert [folder in str(warning.message) for warning in warned] == [True]
     hemiola.torch.load_model(served, folder)
     assert torch.equal(served(IDS), first[1](vectors)) and Path("dense.safetensors").exists()
     for other in (make(hidden=301), make(name="b"), make()[:1], make().append(nn.Linear(1, 1))):

@@ -2,6 +2,7 @@
 
 import abc
 import os
+import warnings
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from typing import Any
@@ -16,6 +17,7 @@ from .._runtime.fingerprints import Fingerprint
 from ._data.sample import fingerprints_of_sample
 from ._data.stream import has_indices
 from ._devices.hashes import combine_hashes
+from ._embeddings.modules import embeddings_in
 from ._loader import Collate, Loader, LoaderOptions, load_examples
 from ._parameters import FrozenParameters
 from ._progress_bars import ProgressBars
@@ -39,6 +41,7 @@ class Run(_run.Run, abc.ABC):
         self._seed: int = self._engine.call("seed")  # the launcher may have set another
         self._random_state = SharedRandomState(self._seed)
         self._progress_bars = ProgressBars(self)
+        self._has_warned_of_rows = False
 
     def loader(self, dataset: Any, batch_size: int | None = None,
                micro_batch_size: int | None = None, *, shuffle: bool | None = None,
@@ -101,15 +104,28 @@ class Run(_run.Run, abc.ABC):
 
         safetensors.torch.load_model() loads it. Tied weights are stored under their first name.
 
-        The rows of embeddings are not in it. A model that has any needs no `path`: its rows and its
-        trained parameters are saved in the run's folder, for load_model(). finish() keeps the model
-        that was saved there, and saves the final one only if save() was never called.
+        The rows of embeddings are not in it, as a warning says. A model that has any needs no
+        `path`: its rows and its trained parameters are saved in the run's folder, for load_model().
+        finish() keeps the model that was saved there, and saves the final one only if save() was
+        never called.
         """
         if self._has_tables or path is None:
             super().save()
         if path is not None:
             self._once(lambda: save_model_file(path, self._model_file))
             self._engine.flush_events()
+            self._warn_of_missing_rows(path)
+
+    def _warn_of_missing_rows(self, path: str | os.PathLike) -> None:
+        names = dict.fromkeys(f"`{module.name}`" for module in embeddings_in(self.model))
+        if not names or self._has_warned_of_rows or not (self._has_state and self.is_writer):
+            return
+        self._has_warned_of_rows = True
+        listed = ", ".join([*names][:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+        folder = self._engine.folder() or "the run's folder"
+        warnings.warn(f"{os.fspath(path)} lacks the rows of {listed}; they are saved with the "
+                      f"trained parameters in {folder}, so load the model from there with "
+                      "hemiola.torch.load_model()", stacklevel=3)
 
     def _epochs(self, count: int | None) -> Generator[int, None, None]:
         return self._random_state.seed_iterations(super()._epochs(count), int)
