@@ -53,6 +53,8 @@ struct PartialEpoch {
   // The fraction of the next epoch that was trained.
   double share = 0;
   double seconds = 0;
+  // A program without epochs() reports this work in its last record.
+  bool has_record = false;
   // The last checkpoint excludes this work, so a resumed run repeats it and stays bit-identical.
   bool is_repeated_on_resume = false;
   // The saved model includes this work.
@@ -65,7 +67,7 @@ struct PartialEpoch {
 // Sums over the job's nodes and workers. Times, traffic and table accesses are collected from the
 // processes that are in the job at its end, so they exclude those that have failed or left.
 struct RunTotals {
-  uint64_t samples = 0;  // the training examples of all complete epochs
+  uint64_t samples = 0;  // the training examples in Summary::epochs
   double cpu_seconds = 0;
   TimeSpent time;
   // Not a sum, but the median over one worker's last 65,536 blocks.
@@ -77,6 +79,7 @@ struct RunTotals {
   History::Counts history;
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
+  bool has_epoch_loop = false;  // the program calls Run::epochs()
   PartialEpoch partial_epoch;
   WorkerStats tables;
   DelayHistogram delays;                   // as in WorkerTotals

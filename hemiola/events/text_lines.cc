@@ -92,8 +92,9 @@ std::string early_lines(const Summary& s) {
   const PartialEpoch& partial_epoch = s.totals.partial_epoch;
   std::string text = "\nended early";
   // The epochs are left out if the program has barely begun, or does not count its work in epochs.
-  if (!s.epochs.empty() || partial_epoch.share > 0)
-    text += fmt::format(", with {} complete epochs", s.epochs.size());
+  const size_t complete = s.epochs.size() - partial_epoch.has_record;
+  if (complete > 0 || partial_epoch.share > 0)
+    text += fmt::format(", with {} complete epochs", complete);
   if (partial_epoch.share > 0) {
     // The epoch is not complete, so its share must not be rounded up to 100 %.
     text += fmt::format(" and {:.0f} % of the next", std::min(100 * partial_epoch.share, 99.0));

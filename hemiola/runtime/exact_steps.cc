@@ -45,4 +45,9 @@ uint32_t ExactSteps::compressed_bits() const { return worker_->declared.exact_st
 uint64_t ExactSteps::steps_done() const { return worker_->program.steps_done(); }
 uint32_t ExactSteps::loop_number() const { return std::max(worker_->steps.loops_begun(), 1u) - 1; }
 
+void ExactSteps::add_metrics(const std::vector<Metric>& metrics) {
+  worker_->epochs.add_metrics(metrics);
+}
+void ExactSteps::end_epoch() { worker_->epochs.end_framework_epoch(); }
+
 }  // namespace hemiola

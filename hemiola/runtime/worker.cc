@@ -98,6 +98,7 @@ Result Worker::finish() {
   } catch (const Error& error) {
     if (error.code() != ErrorCode::job_over) throw;
   }
+  records.end_pending(position.seconds());
   result = outcome;
   return outcome;
 }

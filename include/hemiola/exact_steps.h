@@ -46,6 +46,7 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/metric.h"
 #include "hemiola/loop.h"
 
 namespace hemiola {
@@ -204,6 +205,12 @@ class ExactSteps {
   // The number of loops over steps() that the job has begun before the current one. It is the same
   // in all workers, so it can seed the order of the data.
   uint32_t loop_number() const;
+
+  // For a framework that has all its epochs in one loop of steps(), outside of Run::epochs().
+  // add_metrics() is like Run::log() in an epoch. end_epoch() is a collective operation that begins
+  // the next record, and does nothing inside Run::epochs(). The run's end reports the last record.
+  void add_metrics(const std::vector<Metric>& metrics);
+  void end_epoch();
 
  private:
   runtime::Worker* worker_;

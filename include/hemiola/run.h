@@ -214,7 +214,7 @@ class Run {
 
   // Adds metrics to the record of the current epoch; the name "loss" sets its training loss. All
   // workers must log the same values. After the last epoch this adds to summary.json, and in a
-  // program without epochs() each call makes a record of its own.
+  // program without epochs() each call makes a record of its own, for the training since the last.
   void log(const std::vector<Metric>& metrics);
   // Adds points only to the learning curves in the run's report. Any worker may call it at any
   // time, but its values are plotted only if is_writer().

@@ -15,6 +15,14 @@
 namespace hemiola {
 namespace {
 
+using NamedNumbers = std::vector<std::pair<std::string, double>>;
+
+std::vector<Metric> metrics_of(const NamedNumbers& pairs) {
+  std::vector<Metric> metrics;
+  for (const auto& [name, value] : pairs) metrics.push_back({name, value});
+  return metrics;
+}
+
 using Self = PythonWorker&;
 constexpr auto kSameValue = [](auto value) { return static_cast<uint64_t>(value); };
 
@@ -159,12 +167,9 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("sum", [](Self self, std::vector<double> values) {
     return self.call([&](Run& run) { return run.sum(std::move(values)); });
   });
-  using NamedNumbers = std::vector<std::pair<std::string, double>>;
   for (const auto& [name, method] : {std::pair("log", &Run::log), std::pair("plot", &Run::plot)}) {
     worker.def(name, [report = method](Self self, const NamedNumbers& pairs) {
-      std::vector<Metric> metrics;
-      for (const auto& [metric, value] : pairs) metrics.push_back({metric, value});
-      self.call_for_effect([&](Run& run) { (run.*report)(metrics); });
+      self.call_for_effect([&](Run& run) { (run.*report)(metrics_of(pairs)); });
     });
   }
   worker.def("finish", [](Self self) {
@@ -280,6 +285,11 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
     }
     return pairs;
   });
+  worker.def("add_metrics", [](Self self, const NamedNumbers& pairs) {
+    self.call_for_effect([&](Run&) { self.exact().add_metrics(metrics_of(pairs)); });
+  });
+  worker.def("end_epoch",
+             [](Self self) { self.call_for_effect([&](Run&) { self.exact().end_epoch(); }); });
   const auto getter = [](auto method) {
     return
         [method](Self self) { return self.call([&](Run&) { return (self.exact().*method)(); }); };

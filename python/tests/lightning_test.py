@@ -16,7 +16,7 @@ import tracked
 from framework_faults import notes, run_with_faults
 from lightning.pytorch.utilities import CombinedLoader, rank_zero_only
 from jobs import Job
-from records import curves_of, seconds_spent
+from records import curves_of, epochs_of, seconds_spent
 from torch.utils.data import DataLoader
 
 import hemiola.lightning
@@ -64,6 +64,10 @@ def test_leader_failures_and_joins_do_not_change_the_model_logs_or_checkpoints()
     assert curves_of(folder) == {"running_loss", "loss_step", "loss_epoch", "indices", "val_loss",
                                  "steps_done"}
     assert seconds_spent(folder, "evaluating") > 0
+    epochs = epochs_of(folder)
+    assert epochs == epochs_of(trainer.strategy.run.finish().folder)
+    assert [epoch["samples"] for epoch in epochs[:-1]] == [87] * ((alone["step"] - 1) // 6)
+    assert epochs[-1]["metrics"]["val_loss"] == alone["metrics"]["val_loss"]
 
 
 @pytest.mark.parametrize("scheme, has_faults", [("diloco", True), ("backup_workers", False)])

@@ -15,7 +15,7 @@ import transformers_program as program
 from framework_faults import notes, run_with_faults
 from jobs import Job
 from packaging.version import Version
-from records import curves_of, seconds_spent
+from records import curves_of, epochs_of, seconds_spent
 
 import hemiola
 from hemiola._frameworks import collectives
@@ -55,7 +55,7 @@ def alone(monkeypatch):
         patch.chdir("alone")
         trainer = program.make()
         result = json.loads(json.dumps(program.result_of(trainer)))
-        trainer.run.finish()
+        os.symlink(trainer.run.finish().folder, "run")
     return result
 
 
@@ -75,6 +75,11 @@ def test_killing_the_leader_and_replacing_it_changes_neither_results_nor_files(a
     assert curves_of(folder) == {"running_loss", "loss", "grad_norm", "learning_rate", "eval_loss",
                                  "eval_accuracy", "steps_done"}
     assert seconds_spent(folder, "evaluating") > 0
+    epochs = epochs_of(folder)
+    assert epochs == epochs_of("alone/run")
+    assert [epoch["samples"] for epoch in epochs[:-1]] == [65] * ((alone["step"] - 1) // 6)
+    assert epochs[-1]["metrics"] == {name: alone["final"][name]
+                                     for name in ("eval_loss", "eval_accuracy")}
 
 
 @pytest.mark.parametrize("scheme, has_faults", [("diloco(2)", True), ("gossip", False)])
@@ -131,6 +136,7 @@ def test_on_one_node_the_trainer_agrees_with_the_original_trainer(arguments):
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one(alone):
     resumed = faults.run_interrupted_and_resumed(program.__file__)
     assert resumed | {"seconds": 0} == alone | {"seconds": 0}
+    assert epochs_of("runs/transformers_program/1") == epochs_of("alone/run")
     losses = [logs["loss"] for logs in alone["history"] if "loss" in logs]
     assert [*tracked.only_run("loss").values()] == [pytest.approx(losses)] * 3
     shutil.rmtree("output/runs")  # TensorBoard's

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/unstable/core/text/json.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -184,6 +185,82 @@ TEST(OtherData, A_newcomer_with_other_blocks_fails_alone_and_changes_nothing) {
                                Pushing{exact, 11}, Pushing{exact, 1}}) {
       expect_only_newcomer_fails("async", Pushing{exact}, odd);
     }
+  }
+}
+
+// 60 steps of 60 examples without epochs(). The loss of a step is its number, from 0.
+struct Stepping {
+  void operator()(Run& run) const {
+    float weight = 0;
+    const auto bytes = std::as_writable_bytes(std::span(&weight, 1));
+    ExactSteps exact =
+        run.exact_steps({.tensors = {{"weight", 1}},
+                         .save = [&] { return std::vector<std::span<const std::byte>>{bytes}; },
+                         .load = [&](auto saved) { std::ranges::copy(saved, bytes.begin()); },
+                         .averaged = {{&weight, 1}}});
+    for (const uint64_t step : exact.steps(60)) {
+      const auto number = static_cast<double>(step);
+      if (is_framework && step % 20 == 0) exact.end_epoch();
+      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(6))
+        exact.contribute({.tensors = {{&weight, 1}}, .examples = 10, .values = {number}});
+      if (is_framework && step % 10 == 9) exact.add_metrics({{"score", number}});
+      if (!is_framework && (step == 19 || step == 39)) run.log({{"score", number}});
+      if (stop && step == 29) stop->request_stop();
+    }
+    if (!is_framework) run.log({{"score", 59}});
+    run.finish();
+  }
+
+  bool is_framework = false;
+  std::stop_source* stop = nullptr;
+};
+
+Json summary_in(const test::TempFolder& folder) {
+  return parse_json(folder.read("run/summary.json"), "the summary");
+}
+
+void expect_three_records(const test::TempFolder& folder) {
+  const Json summary = summary_in(folder);
+  EXPECT_EQ(summary.find("samples")->number(), 3600);
+  const Json::Array& records = *summary.find("epochs")->array();
+  ASSERT_EQ(records.size(), 3u);
+  for (size_t i = 0; i < 3; ++i) {
+    EXPECT_EQ(records[i].find("epoch")->number(), i + 1);
+    EXPECT_EQ(records[i].find("samples")->number(), 1200);
+    EXPECT_NEAR(*records[i].find("loss")->number(), 20.0 * i + 9.5, 1e-6);
+    EXPECT_EQ(records[i].find("metrics")->find("score")->number(), 20 * i + 19);
+  }
+  EXPECT_EQ(std::ranges::count(folder.read("run/metrics.jsonl"), '\n'), 3);
+}
+
+TEST(WithoutEpochs, The_results_count_each_step_once_whichever_node_fails) {
+  for (const bool is_framework : {false, true}) {
+    for_each_kill({""}, seeds_each(), 0.7, [=](Config config) {
+      const test::TempFolder folder;
+      config.workers = 1;
+      config.simulation.ns_per_example = 3e5 * config.nodes;
+      simulate(in_folder(folder, config), Stepping{is_framework});
+      expect_three_records(folder);
+    });
+  }
+}
+
+TEST(WithoutEpochs, A_stopped_job_reports_its_steps_so_far_and_a_resumed_one_all) {
+  for (const auto& [scheme, is_framework] : {std::pair("", false), {"", true}, {"gossip", true}}) {
+    const test::TempFolder folder;
+    std::stop_source stop;
+    Config config = in_folder(folder, {.nodes = 3, .scheme = scheme});
+    config.simulation.ns_per_example = 1e6;
+    Config stopping = config;
+    stopping.stop = stop.get_token();
+    expect_error(ErrorCode::interrupted, [&, framework = is_framework] {
+      simulate(stopping, Stepping{framework, &stop});
+    });
+    const double samples = *summary_in(folder).find("samples")->number();
+    EXPECT_TRUE(samples >= 1800 && samples < 3600) << samples;
+    config.nodes = 2;
+    simulate(resuming(config), Stepping{is_framework});
+    expect_three_records(folder);
   }
 }
 

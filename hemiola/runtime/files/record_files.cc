@@ -170,7 +170,8 @@ void RecordFiles::write_result(const Summary& summary) {
   write_last([&](record::RunFacts& facts) {
     using State = record::RunFacts::State;
     facts.state = summary.totals.ended_early ? State::stopped : State::finished;
-    facts.epochs = static_cast<uint32_t>(summary.epochs.size());
+    // A replay pays for the end of each epoch, which other records do not have.
+    facts.epochs = summary.totals.has_epoch_loop ? static_cast<uint32_t>(summary.epochs.size()) : 0;
     facts.rows_lost = summary.totals.history.rows.lost();
     // The summary counts only the failures since the run was last resumed.
     const record::RunRecord run{.processes = recorder_.processes()};

@@ -117,6 +117,7 @@ bool ResultWriter::save_model(WorkerGeneration& generation) {
 PartialEpoch ResultWriter::describe_partial_epoch(WorkerGeneration& generation, bool saves) const {
   const auto [log, elapsed] = generation.current_log();
   PartialEpoch partial;
+  partial.has_record = records_.pending().has_value();
   const auto& loop = position_.here().loop;
   if (loop && loop->examples > 0) {
     partial.share = examples_done_in(log) / static_cast<double>(loop->examples);
@@ -169,7 +170,7 @@ bool ResultWriter::has_outdated_metrics(WorkerGeneration& generation) const {
 
 bool ResultWriter::report_and_save(WorkerGeneration& generation, bool early) {
   if (records_.is_open()) note_training();
-  const auto records = records_.complete();
+  const auto records = records_.results(position_.seconds());
   const uint32_t saved_epoch = saved_.epoch;
   const bool saves = saved_.has_failed || !folder_has_model_of(generation, saved_epoch);
   if (saves && saved_epoch > 0 && generation.node.saver) {
@@ -185,6 +186,7 @@ bool ResultWriter::report_and_save(WorkerGeneration& generation, bool early) {
   RunTotals totals = totals_of_all_workers(generation);
   if (RunReport* report = generation.report()) {
     totals.ended_early = early;
+    totals.has_epoch_loop = records_.has_epochs();
     totals.partial_epoch = partial;
     totals.ns_per_example = display_.median_block_cost();
     report->finished(records, std::move(totals), position_.seconds(), saved_epoch);

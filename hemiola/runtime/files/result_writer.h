@@ -42,7 +42,8 @@ class ResultWriter {
 
  private:
   uint32_t epoch_of_save() const {
-    return static_cast<uint32_t>(std::max<size_t>(records_.all().size(), 1));
+    const size_t begun = records_.all().size() + records_.pending().has_value();
+    return static_cast<uint32_t>(std::max<size_t>(begun, 1));
   }
   // Whether the run has resumed and completed no pass since.
   bool has_no_new_work(const WorkerGeneration& generation) const;

@@ -154,8 +154,9 @@ TEST(RunReport, Without_epochs_each_call_of_log_makes_one_record_whichever_node_
     std::vector<RunFinished> finished;
     collect(config, epochs), collect(config, changes), collect(config, finished);
     simulate(config, [](hemiola::Run& run) {
+      const Table table = run.table("sum", {.rows = 1});
       for (int i = 0; i < 20; ++i) {
-        for (const Examples block : run.blocks(100, 5)) run.step(block.size());
+        for ([[maybe_unused]] const Examples block : run.blocks(100, 5)) table.push({0}, {1});
         run.log({{"loss", 1.0 + i}});
       }
     });
@@ -163,6 +164,7 @@ TEST(RunReport, Without_epochs_each_call_of_log_makes_one_record_whichever_node_
     const auto& records = finished[0].summary->epochs;
     ASSERT_EQ(records.size(), 20u);
     for (uint32_t i = 0; i < 20; ++i) EXPECT_EQ(records[i].loss, i + 1);
+    EXPECT_EQ(finished[0].samples, 2000u);
     for (size_t i = 1; i < epochs.size(); ++i)
       EXPECT_LT(epochs[i - 1].record.epoch, epochs[i].record.epoch);
     ASSERT_FALSE(changes.empty());

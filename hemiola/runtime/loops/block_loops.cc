@@ -95,7 +95,7 @@ void BlockLoops::close() {
   operations_.leave_blocks(!options.holds_blocks && has_only_tables());
   set_totals(totals.blocks);
   const bool has_trained = operations_.passes_with_changes() > changes_before_;
-  if (has_trained && records_.is_open()) {
+  if (has_trained && records_.counts_work()) {
     std::optional<double> spread;
     if (declared_.averages_tables() && !config_.sync.average.rule.merges()) {
       spread = std::sqrt(totals.reduced[0] / std::max(totals.reduced[1], 1e-30));

@@ -78,7 +78,7 @@ void Boundaries::mark_blocks(std::vector<double> result) {
 
 void Boundaries::after_mark() {
   steps_at_mark_ = program_.steps_done();
-  if (writes_checkpoints_ && !program_.exists()) last_boundary.set(position_, records_.all());
+  if (writes_checkpoints_ && !program_.exists()) last_boundary.set(position_, records_);
 }
 
 void Boundaries::warn(const std::string& line) {

@@ -20,6 +20,7 @@ std::optional<int> EpochLoop::first(uint32_t count) {
     throw Error(fmt::format("epochs() cannot begin, because {}", position_.obstacle()));
   }
   operations_.leave_blocks(false);
+  records_.begin_epochs();
   position_.target() ? continue_from_target(count) : begin_epoch(0, count);
   if (!current()) boundaries_.end_loop(false);
   return current();
@@ -104,12 +105,27 @@ void EpochLoop::leave() {
 void EpochLoop::log(const std::vector<Metric>& metrics) {
   boundaries_.settle();
   if (metrics.empty()) return;
-  const auto all = records_.all();
-  if (position_.here().epoch && !all.empty()) return records_.log(metrics);
-  records_.begin(all.empty() ? 0 : all.back().elapsed);
   records_.log(metrics);
-  records_.end(position_.seconds());
+  if (!records_.pending()) return;
+  records_.end_pending(position_.seconds());
   if (!position_.target()) report(true);
+}
+
+void EpochLoop::add_metrics(const std::vector<Metric>& metrics) {
+  boundaries_.settle();
+  if (!metrics.empty()) records_.log(metrics);
+}
+
+// The framework prints its epochs and plots its metrics itself, so the record is not announced.
+void EpochLoop::end_framework_epoch() {
+  if (position_.here().epoch || position_.target()) return;
+  constexpr const char* kName = "the end of the framework's epoch";
+  boundaries_.before_collective(kName);
+  // This gives the workers a common time, and adds up their tallies of local steps.
+  operations_.run({.name = kName, .averages = false, .before_end = boundaries_.save_alone});
+  if (!records_.pending() || records_.pending()->samples == 0) return;
+  records_.end_pending(position_.seconds());
+  report(false);
 }
 
 void EpochLoop::report(bool announces_last) {

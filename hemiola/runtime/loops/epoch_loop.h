@@ -1,4 +1,4 @@
-// Run::epochs() and Run::log().
+// Run::epochs() and Run::log(), and their counterparts for a framework that counts its own epochs.
 #pragma once
 
 #include <optional>
@@ -26,6 +26,8 @@ class EpochLoop {
   std::optional<int> next();
   void leave();
   void log(const std::vector<Metric>& metrics);
+  void add_metrics(const std::vector<Metric>& metrics);
+  void end_framework_epoch();
 
  private:
   void continue_from_target(uint32_t count);

@@ -17,7 +17,8 @@ class LastBoundary {
     uint32_t pass = 0;
   };
 
-  void set(const PositionTracker& tracker, std::span<const EpochRecord> records) {
+  void set(const PositionTracker& tracker, const EpochRecords& epochs) {
+    const std::span<const EpochRecord> records = epochs.all();
     const std::lock_guard lock(mutex_);
     // Only the last record can have changed, and copying all would take quadratic time.
     auto all = copy_ ? std::move(copy_->position.records) : std::vector<EpochRecord>();
@@ -25,6 +26,7 @@ class LastBoundary {
     all.insert(all.end(), records.begin() + std::ssize(all), records.end());
     copy_ = {tracker.here(), tracker.pass()};
     copy_->position.records = std::move(all);
+    copy_->position.pending = epochs.pending();
   }
   void clear() {
     const std::lock_guard lock(mutex_);

@@ -78,6 +78,7 @@ std::string encode_position(const Position& position) {
   put_results(out, position.before_epochs);
   put_results(out, position.in_epoch);
   for (const EpochRecord& record : position.records) put_record(out, record);
+  if (position.pending) put_record(out, *position.pending);  // its number is 0
   const Bytes bytes = std::move(out).take();
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -95,6 +96,10 @@ Position decode_position(const std::string& bytes) {
   position.before_epochs = get_results(in);
   position.in_epoch = get_results(in);
   while (in.ok() && in.left() > 0) position.records.push_back(get_record(in));
+  if (!position.records.empty() && position.records.back().epoch == 0) {
+    position.pending = std::move(position.records.back());
+    position.records.pop_back();
+  }
   const bool lacks_record = position.is_in_epoch() && position.records.empty();
   if (in.finished() && (position.epoch || position.loop) && !lacks_record) return position;
   throw Error("the program's state in the checkpoint is damaged; resume from an older checkpoint");

@@ -43,6 +43,7 @@ struct Position {
   KeptResults before_epochs, in_epoch;
   // The last one is incomplete if is_in_epoch().
   std::vector<EpochRecord> records;
+  std::optional<EpochRecord> pending;  // see EpochRecords
 
   bool is_in_epoch() const { return epoch && !epoch->has_ended; }
 };

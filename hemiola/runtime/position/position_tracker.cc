@@ -26,6 +26,7 @@ void PositionTracker::start(const ProgressLog& log, bool joins) {
 std::string PositionTracker::encode() const {
   Position position = here_;
   position.records.assign(records_.all().begin(), records_.all().end());
+  position.pending = records_.pending();
   return encode_position(position);
 }
 
@@ -125,6 +126,7 @@ void PositionTracker::arrive() {
   if (here_.loop) variables_.load(here_.loop->variables);
   records_.restore(here_);
   here_.records.clear();
+  here_.pending.reset();
   for (const auto& [name, all] : results_of(here_)) {
     for (const auto& values : all) kept_bytes_ += bytes_to_keep(*values);
   }

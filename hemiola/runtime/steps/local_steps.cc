@@ -48,7 +48,7 @@ steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   }
   for (double& value : totals.values) value = totals.weight > 0 ? value / totals.weight : 0;
   trained_ = totals.examples;
-  if (!records_.is_open()) return std::move(outcome_);
+  if (!records_.counts_work()) return std::move(outcome_);
   const auto examples = static_cast<double>(totals.examples);
   tally_[kExamples] += examples;
   if (totals.values.empty()) return std::move(outcome_);

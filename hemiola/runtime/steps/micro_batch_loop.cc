@@ -130,7 +130,7 @@ void MicroBatchLoop::end_step(steps::StepOutcome outcome) {
   model_.end_step(std::move(outcome));
   meter_.work.advance();
   std::erase_if(upcoming_, [](const UpcomingMicroBatch& next) { return next.steps_ahead == 0; });
-  if (!records_.is_open() || model_.is_local()) return;
+  if (!records_.counts_work() || model_.is_local()) return;
   const StepTotals& totals = model_.last_step().totals;
   // With a loss scaler, a step whose values overflow is normal, and is left out of the mean.
   const bool has_loss = !totals.values.empty() && std::isfinite(totals.values[0]);

@@ -9,13 +9,14 @@ import math
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import numpy as np
 
 from .._core import Error
 from .._runtime import exit as _exit, means as _means
 from ..torch import Run
+from ..torch._exact_run import ExactRun
 from .packing import has_plain_containers, pack, unpack
 
 T = TypeVar("T")
@@ -23,6 +24,8 @@ T = TypeVar("T")
 # Every node sends all terms of a sum, and snapshots hold the sums from before the first step.
 MAX_EXCHANGED_BYTES = 2 << 20
 _MAX_BLOCKS = 256
+# An epoch's record has the mean loss of all its steps instead.
+_OF_SINGLE_STEPS = ("loss", "grad_norm", "learning_rate")
 
 
 class NotShareable(Error):
@@ -106,13 +109,16 @@ class Collectives:
                 return received[0]
 
     def log(self, metrics: Mapping[str, Any]) -> None:
-        """Adds the finite numbers among a framework's metrics to the curves of the run's report."""
-        numbers = {}
-        for name, value in metrics.items():
-            with suppress(Error):  # a framework may also log texts and arrays
-                if math.isfinite(number := _means.number(value)):
-                    numbers[name] = number
-        if numbers and not self.is_local:
+        """Plots a framework's metrics, and keeps their latest values in the epoch's record."""
+        self.plot(metrics)
+        if not self.is_local:
+            cast(ExactRun, self.run)._stepper.engine.add_metrics({
+                name: number for name, number in _finite_numbers(metrics).items()
+                if name not in _OF_SINGLE_STEPS})
+
+    def plot(self, metrics: Mapping[str, Any]) -> None:
+        """Adds to the curves of the run's report. It is enough if the writer calls this."""
+        if not self.is_local and (numbers := _finite_numbers(metrics)):
             self.run.plot(**numbers)
 
     def any(self, decision: bool) -> bool:
@@ -184,6 +190,15 @@ class Collectives:
         if is_writer != self.is_writer:
             self.is_writer = is_writer
             self._on_writer_change(is_writer)
+
+
+def _finite_numbers(metrics: Mapping[str, Any]) -> dict[str, float]:
+    numbers = {}
+    for name, value in metrics.items():
+        with suppress(Error):  # a framework may also log texts and arrays
+            if math.isfinite(number := _means.number(value)):
+                numbers[name] = number
+    return numbers
 
 
 def _pack_or_none(value: Any, max_bytes: int) -> bytes | None:

@@ -204,6 +204,8 @@ class StepLoop:
             raise Error("the job's training is over, but the framework asks for another step; to "
                         "train for longer, start a new job from one of the framework's checkpoints")
         self._taken_index, self._index = self._index, None
+        if epoch > 0 and index == 0:  # not earlier, because an evaluation may follow the last step
+            self._run._stepper.engine.end_epoch()
         data = self.data_of(epoch)
         if self._stream:
             self._stream.compare_if_due(self._run, epoch, index,

@@ -1,6 +1,6 @@
 """Exact steps for the integrations with frameworks: a mirror of include/hemiola/exact_steps.h."""
 
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -76,6 +76,12 @@ class ExactSteps:
     def upcoming(self) -> list[tuple[int, int]]:
         """The micro-batches that this worker will probably get next, as (steps ahead, index)."""
         return self._engine.call("upcoming")
+
+    def add_metrics(self, metrics: Mapping[str, float]) -> None:
+        self._engine.call("add_metrics", list(metrics.items()))
+
+    def end_epoch(self) -> None:
+        self._engine.call("end_epoch")
 
     @property
     def steps_done(self) -> int:

@@ -475,7 +475,8 @@ class Run:
         """Adds metrics to the record of the current epoch. All workers must log the same.
 
         The name `loss` sets the epoch's training loss. After the last epoch it adds to the run's
-        result, and in a script without epochs() each call makes a record of its own.
+        result, and in a script without epochs() each call makes a record of its own, for the
+        training since the last.
         """
         self._report("log", metrics)
 

@@ -75,7 +75,7 @@ class SingleWriter(accelerate.Accelerator):
             self._trackers.early_logs.append(log)
         elif self.is_main_process:
             log()
-            self._training.collectives.log(values)
+            self._training.collectives.plot(values)
 
     def end_training(self) -> None:
         if self.is_main_process:

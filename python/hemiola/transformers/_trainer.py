@@ -115,7 +115,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                 self._loop.close()
 
     def log(self, logs: dict[str, float], *arguments: Any, **options: Any) -> None:
-        """Logs as usual. The loss and the metrics also become curves in the run's report."""
+        """Logs as usual. The loss and the metrics also go into the run's report and its results."""
         super().log(logs, *arguments, **options)
         if self._collectives:
             self._collectives.log({name: value for name, value in logs.items()
