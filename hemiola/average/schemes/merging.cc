@@ -174,7 +174,7 @@ void Merging::begin_round(Outbox& out) {
   // send all chunks here.
   const uint32_t ahead =
       place.nodes == 1 ? chunks : std::min(chunks, kChunksInFlight * place.nodes);
-  intercept_corrections_.resize(chunks);
+  prediction_corrections_.resize(chunks);
   if (chunks == 1) return send_part(0, out);
   // Each node sends to its successor first, so that they do not all start with node 0.
   for (uint32_t i = 0; i < ahead; ++i) {
@@ -220,23 +220,29 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
+// For a row of the first table, as a fraction of a pass.
+float Merging::since_last_merge(size_t key) const {
+  const auto& times = replica_group_.options().merge.times;
+  const bool in_every_round = times.empty() || times[0].empty();
+  auto first = lists_.begin();
+  while (!in_every_round && times[0][key] < first->times) ++first;
+  return first->since;
+}
+
 // The curvature of the loss over the examples since each row was last merged.
 std::span<const float> Merging::curvature_of(const Slice& slice) {
   const MergePlan& plan = replica_group_.options().merge;
   curvature_.resize(plan.curvature.empty() || slice.table.value != 0 ? 0 : slice.rows);
-  const bool in_every_round = plan.times.empty() || plan.times[0].empty();
   for (size_t k = 0; k < curvature_.size(); ++k) {
-    auto first = lists_.begin();
-    while (!in_every_round && plan.times[0][slice.key(k)] < first->times) ++first;
-    curvature_[k] = first->since * plan.curvature[slice.key(k)];
+    curvature_[k] = since_last_merge(slice.key(k)) * plan.curvature[slice.key(k)];
   }
   return curvature_;
 }
 
-// Returns the combined change of a slice. Adds to `intercept_correction` the change in the mean
+// Returns the combined change of a slice. Adds to `prediction_correction` the change in the mean
 // prediction on an average node, minus the change that the combined rows cause.
 const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
-                            double& intercept_correction) {
+                            double& prediction_correction) {
   const BasedRows rows = rows_of(slice);
   const size_t floats = slice.floats();
   std::span<const float> before(rows.base, floats);
@@ -266,10 +272,10 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
     bf16_kernels().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
     const double share = examples_of(part) / examples;
     rule_.add(changes_, static_cast<float>(share));
-    intercept_correction += share * mean_prediction_change(changes_.data());
+    prediction_correction += share * mean_prediction_change(changes_.data());
   }
   const float* merged = rule_.end().data();
-  intercept_correction -= mean_prediction_change(merged);
+  prediction_correction -= mean_prediction_change(merged);
   return merged;
 }
 
@@ -278,8 +284,8 @@ void Merging::take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& 
   auto& parts = parts_[{head.round, head.chunk}];
   parts[from] = std::move(body);
   if (parts.size() < place.nodes) return;
-  // The answer's `weight` carries the correction of the intercept. merge() accumulates it before
-  // message_of() writes the header.
+  // The answer's `weight` carries the correction of the mean prediction. merge() accumulates it
+  // before message_of() writes the header.
   ChunkHead answer{.round = head.round, .chunk = head.chunk};
   const Bytes combined = message_of(answer, [&](const Slice& slice, unsigned char* to) {
     bf16_kernels().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
@@ -291,22 +297,47 @@ void Merging::take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& 
   take_mean(answer, combined, out);
 }
 
+// Changes the rows of this round in the proportions in which the optimiser would have changed them
+// since their last merge, had all predictions been off by the same amount. All nodes compute the
+// same bits, because they read only ReplicaSet::mean().
+void Merging::shift_mean_prediction(double shift) {
+  const MergePlan& plan = replica_group_.options().merge;
+  const TableSpec& table = replica_group_.layout().tables()[0];
+  const auto& keys = list(round_).keys[0];
+  const BasedRows all = rows_of({.rows = table.rows});
+  const size_t sum_column = table.values();
+  const auto for_each_step = [&](auto&& f) {
+    for (size_t i = 0; i < (keys ? keys->size() : all.rows); ++i) {
+      const size_t key = keys ? (*keys)[i] : i, at = key * all.stride;
+      const double x = plan.mean_example[key];
+      if (x == 0) continue;
+      const double squares = plan.rule == MergePlan::Rule::adagrad
+                                 ? plan.first_squares + all.base[at + sum_column]
+                                 : 1;
+      if (squares > 0) f(at, x, since_last_merge(key) * x / std::sqrt(squares));
+    }
+  };
+  double shift_of_steps = 0;
+  for_each_step([&](size_t, double x, double step) { shift_of_steps += x * step; });
+  for_each_step([&](size_t at, double, double step) {
+    all.values[at] = all.base[at] += static_cast<float>(step * shift / shift_of_steps);
+  });
+}
+
 void Merging::take_mean(const ChunkHead& head, const Bytes& body, Outbox& out) {
   for (const Slice& slice : slices(head)) {
     bf16_kernels().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
-  intercept_corrections_[head.chunk] = head.weight;
+  prediction_corrections_[head.chunk] = head.weight;
   if (--open_chunks_ > 0) {
     const uint32_t nodes = replica_group_.place().nodes,
                    next = head.chunk + kChunksInFlight * nodes;
     if (nodes > 1 && next < list(round_).chunks) send_part(next, out);
     return;
   }
-  if (const size_t rows = replica_group_.options().merge.mean_example.size(); rows > 0) {
-    const auto correction = static_cast<float>(
-        std::accumulate(intercept_corrections_.begin(), intercept_corrections_.end(), 0.0));
-    const BasedRows intercept = rows_of({.first = rows - 1});
-    *intercept.values = *intercept.base += correction;
+  if (!replica_group_.options().merge.mean_example.empty()) {
+    shift_mean_prediction(
+        std::accumulate(prediction_corrections_.begin(), prediction_corrections_.end(), 0.0));
   }
   if (round_ == kFinalRound) ++passes_, pass_fraction_ = 0;
   examples_since_round_ = 0;

@@ -15,8 +15,12 @@
 //
 // If all predictions are too high, each node lowers them through small changes to many rows, whose
 // sum would overshoot more in every round. Given a linear model's MergePlan::mean_example, each
-// round therefore corrects the intercept so that the average prediction moves by the weighted mean
-// of the nodes' moves rather than by their sum.
+// round therefore takes back the excess, so that the mean prediction moves by the weighted mean of
+// the nodes' moves rather than by their sum. It takes it back from all of the round's rows, in the
+// proportions of the optimiser's own steps. In the optimiser's metric that is an orthogonal
+// projection, which cannot lengthen the sum's deviation from the mean of the changes. A correction
+// in any other direction can: if the intercept alone made up for weights that mostly occur in long
+// examples, it would add an error to the short ones, and so a larger excess to the next round.
 #pragma once
 
 #include <map>
@@ -94,11 +98,13 @@ class Merging final : public Strategy {
   template <class F>
   Bytes message_of(const ChunkHead& head, F&& write_slice);
   void send_part(uint32_t chunk, Outbox& out);
+  float since_last_merge(size_t key) const;
   std::span<const float> curvature_of(const Slice& slice);
   // The result is valid until the next call.
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
-                     double& intercept_correction);
+                     double& prediction_correction);
   void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
+  void shift_mean_prediction(double shift);
   void take_mean(const ChunkHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
@@ -118,8 +124,8 @@ class Merging final : public Strategy {
   std::vector<WorkerId> waiting_workers_;
   // The changes received, by round and chunk, and then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
-  // Corrections of the intercept, by chunk so that all nodes add them in the same order.
-  std::vector<double> intercept_corrections_;
+  // Corrections of the mean prediction, by chunk so that all nodes add them in the same order.
+  std::vector<double> prediction_corrections_;
   // Scratch space for one slice.
   std::vector<float> before_, changes_, example_, curvature_;
 };

@@ -45,11 +45,11 @@ struct MergePlan {
 
   // The next two fields have one element for each row of the first table, or are empty.
 
-  // For a prediction of the form sum_k x[k] * w[k], where w[k] is the first value of row k and the
-  // last row is an intercept (its x is always 1): the mean of x[k] over the training data. After
-  // each round the intercept is corrected so that the mean prediction moves as far as it has moved
-  // on the nodes on average, with each node weighted by its number of examples. Otherwise many
-  // small changes that all shift the predictions would add up and overshoot.
+  // For a prediction of the form sum_k x[k] * w[k], where w[k] is the first value of row k: the
+  // mean of x[k] over the training data, which is 1 for an intercept. After each round the weights
+  // are corrected so that the mean prediction moves as far as it has moved on the nodes on average,
+  // with each node weighted by its number of examples. Otherwise many small changes that all shift
+  // the predictions would add up and overshoot.
   std::vector<float> mean_example;
 
   // For `adagrad` with one sum of squared gradients in a row: the largest second derivative of the
