@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdlib>
+#include <new>
 #include <string>
 #include <utility>
 
@@ -66,6 +68,20 @@ LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& scaling_t
   return o;
 }
 
+// All weights are 0, and the bias is the log-odds of the classes. Otherwise the first steps would
+// learn the odds through whichever weights their examples have. Each node would do so with other
+// rare features, which keep that noise.
+std::shared_ptr<const float> initial_logistic_weights(const LinearData& data, uint64_t positives) {
+  // Unlike those of a vector, these zeros take no memory.
+  auto* weights = static_cast<float*>(std::calloc(data.features + size_t{1}, sizeof(float)));
+  if (!weights) throw std::bad_alloc();
+  // Laplace's rule keeps the odds finite if a class has no examples.
+  const auto odds =
+      static_cast<double>(positives + 1) / static_cast<double>(data.train.rows() - positives + 1);
+  weights[data.features] = static_cast<float>(std::log(odds));
+  return {weights, [](float* allocated) { std::free(allocated); }};
+}
+
 }  // namespace
 
 // Makes only one pass, because the data may be larger than the memory.
@@ -86,6 +102,7 @@ void count(const LinearData& data, const LinearOptions& options, LinearCounts& c
       check_row(is_training_set ? "training" : "test", *d, r, data.features, is_classification);
       const uint64_t begin = d->offset[r], end = d->offset[r + 1];
       counts.longest = std::max(counts.longest, end - begin);
+      counts.positives += is_training_set && d->label[r] > 0;
       for (uint64_t i = begin; is_training_set && i < end; ++i) ++counts.uses[d->index[i]];
     }
   }
@@ -105,6 +122,9 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
   for (const SparseSpans* set : {&data.train, &data.test}) {
     if (set->on_disk) set->on_disk->disable_read_ahead();
   }
+  if (options_.loss == LinearLoss::logistic) {
+    initial_weights_ = initial_logistic_weights(data, counts.positives);
+  }
   if (options_.parallelism.merges) uses_.assign(counts.uses.begin(), counts.uses.end());
   if (options_.l1 == 0 && options_.l2 == 0) return;
   const auto rows = static_cast<float>(data.train.rows());
@@ -123,7 +143,12 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options)
 std::vector<TableSpec> LinearTask::tables() const {
   const float squares = kInitialAdagradSum * data_.unit * data_.unit *
                         adagrad_initial_sum_factor(options_.parallelism);
-  return {weights_table(1, options_.optimizer == Optimizer::adagrad, squares)};
+  TableSpec table = weights_table(1, options_.optimizer == Optimizer::adagrad, squares);
+  if (initial_weights_) {
+    table.init.kind = Initialiser::Kind::given;
+    table.init.given = initial_weights_.get();
+  }
+  return {table};
 }
 
 MergePlan LinearTask::merge_plan() const {

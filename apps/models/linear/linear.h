@@ -6,6 +6,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -31,10 +32,11 @@ struct LinearData {
 struct LinearCounts {
   BigArray<uint32_t> uses;  // for each feature, the number of training examples that have it
   uint64_t longest = 0;     // the largest number of features in one example
+  uint64_t positives = 0;   // training examples with a positive label
 
   template <class Fields>
   void fields(Fields& f) {
-    f("uses", uses), f("longest", longest);
+    f("uses", uses), f("longest", longest), f("positives", positives);
   }
 };
 
@@ -101,6 +103,8 @@ class LinearTask : public WeightsTask {
   std::vector<uint32_t> uses_;
   // By feature, the scale of its penalties (see the top of this file). Empty if l1 and l2 are 0.
   std::vector<float> penalty_;
+  // By row. Null under the squared loss, whose weights all start at 0.
+  std::shared_ptr<const float> initial_weights_;
 };
 
 }  // namespace hemiola

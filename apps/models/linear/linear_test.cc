@@ -205,6 +205,15 @@ TEST(Linear, Blocks_have_their_planned_sizes_which_add_up_to_the_number_of_examp
   }
 }
 
+TEST(Linear, An_untrained_classifier_predicts_the_frequency_of_each_class) {
+  LinearTestData train;
+  for (uint32_t i = 0; i < 2'000; ++i) train.row({{i % 7, 1}}, i % 20 == 0 ? 1.0f : -1.0f);
+  const LinearTask task({train.spans(), train.spans(), 7}, {});
+  LocalTables tables(task.tables(), false);
+  LocalParameters params(tables);
+  EXPECT_NEAR(metrics_of(task, params)["log_loss"], task.baseline_loss(), 1e-4);
+}
+
 TEST(Linear, Data_that_are_sorted_by_label_can_still_be_learnt) {
   LinearTestData train;
   for (int i = 0; i < 8'000; ++i) {

@@ -104,7 +104,7 @@ class LinearModel final : public Model {
     examples.facts = from.facts;
     examples.form = loaded->form;
     LinearCounts counts;
-    read_cached(shape.cache, from.derived_source("uses"), run, counts,
+    read_cached(shape.cache, from.derived_source("counts"), run, counts,
                 [&](LinearCounts& into, const Runner&) { count(examples, options, into); });
     LoadedTask task = from.with_task(std::make_unique<LinearTask>(examples, options, counts));
     task.on_examples_read = memory_limit(
