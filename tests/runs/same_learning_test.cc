@@ -1,18 +1,21 @@
 // Changing the number of nodes must not change the quality of the model. Each model is trained with
 // the same settings on one node, and under each scheme on 4 and 16 simulated nodes.
-// docs/reference/steps.md explains how the steps are scaled.
+// On data of awkward shapes, 16 nodes use the default scheme. docs/reference/steps.md explains how
+// the steps are scaled.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cmath>
 #include <map>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "hemiola/config/sync.h"
 #include "hemiola/core/random.h"
 #include "hemiola/unstable/io/temp_folder.h"
 #include "job/job_text.h"
+#include "tests/runs/awkward_data.h"
 #include "tests/runs/small_jobs.h"
 #include "tests/support/seeds.h"
 
@@ -24,6 +27,24 @@ struct Learner {
   bool higher_is_better;
   std::vector<std::string> settings;
 };
+
+// Returns the learner's metric with these further settings, averaged over the seeds.
+double mean_metric(const Learner& learner, const std::vector<std::string>& settings) {
+  double sum = 0, runs = 0;
+  for (const uint64_t seed : seeds(3, 3)) {
+    JobText text(learner.settings);
+    text.set("model.kind=" + learner.name);
+    text.set("train.save=false");
+    text.set("job.seed=" + std::to_string(seed));
+    for (const std::string& setting : settings) text.set(setting);
+    const std::vector<Metric> metrics = test::simulate_job(make_job(text), 5000).metrics;
+    const auto metric = std::ranges::find(metrics, learner.metric, &Metric::name);
+    if (metric == metrics.end()) throw Error(learner.name + " has no " + learner.metric);
+    sum += metric->value;
+    ++runs;
+  }
+  return sum / runs;
+}
 
 enum class Sharing { tables, averages, merges };
 
@@ -108,24 +129,10 @@ class SameLearning : public testing::TestWithParam<std::string> {
     return found;
   }
 
-  // Returns the learner's metric on `nodes` nodes, averaged over the seeds.
-  double quality(const Learner& learner, uint32_t nodes) {
-    double sum = 0, runs = 0;
-    for (const uint64_t seed : seeds(3, 3)) {
-      JobText text(learner.settings);
-      text.set("model.kind=" + learner.name);
-      text.set("train.save=false");
-      text.set("job.seed=" + std::to_string(seed));
-      text.set("sync.copies=1");
-      text.set("cluster.nodes=" + std::to_string(nodes));
-      if (nodes > 1) text.set("sync.scheme=" + GetParam());
-      const std::vector<Metric> metrics = test::simulate_job(make_job(text), 5000).metrics;
-      const auto metric = std::ranges::find(metrics, learner.metric, &Metric::name);
-      if (metric == metrics.end()) throw Error(learner.name + " has no " + learner.metric);
-      sum += metric->value;
-      ++runs;
-    }
-    return sum / runs;
+  static double quality(const Learner& learner, uint32_t nodes) {
+    if (nodes == 1) return mean_metric(learner, {"sync.copies=1", "cluster.nodes=1"});
+    return mean_metric(learner, {"sync.copies=1", "cluster.nodes=" + std::to_string(nodes),
+                                 "sync.scheme=" + GetParam()});
   }
 
   test::TempFolder folder_;
@@ -191,6 +198,78 @@ TEST_P(SameRegression, Merging_is_stable_with_redundant_features_at_any_scale_of
   }
 }
 
+struct AwkwardModel {
+  std::string name;
+  test::DataSize size;
+  test::RowFormat format;
+  Learner learner;
+};
+using enum test::RowFormat;
+// A model has a fixed number of epochs if its metric is so flat or so noisy at first that early
+// stopping would end its runs by chance.
+const AwkwardModel kAwkwardModels[] = {
+    {"logistic", {20000, 15}, two_classes, {"linear", "log_loss", false, {}}},
+    {"squared", {20000, 15}, regression, {"linear", "rmse", false, {"model.loss=squared"}}},
+    {"softmax", {20000, 15}, all_classes, {"linear", "log_loss", false, {"model.loss=softmax"}}},
+    {"lasso", {5000, 15}, regression, {"lasso", "rmse", false, {}}},
+    {"dense", {10000, 15}, all_classes, {"dense", "log_loss", false, {"model.hidden=16"}}},
+    {"mf", {4000, 100}, ratings, {"mf", "rmse", false, {"model.dim=16", "train.epochs=10"}}},
+    {"als", {3000, 30}, ratings, {"ranking", "ndcg10", true, {"model.dim=8"}}},
+    {"bpr",
+     {3000, 30},
+     ratings,
+     {"ranking", "ndcg10", true, {"model.dim=8", "model.loss=bpr", "train.epochs=30"}}},
+    {"kge",
+     {1000, 15},
+     triples,
+     {"kge", "mrr", true, {"model.dim=16", "model.negatives=16", "train.epochs=20"}}},
+    {"word2vec", {5000, 15}, text, {"word2vec", "held_out_loss", false, {"model.dim=16"}}},
+    {"lda",
+     {3000, 15},
+     documents,
+     {"lda", "perplexity", false, {"model.topics=8", "train.epochs=40"}}},
+};
+
+struct AwkwardShape {
+  std::string name;
+  test::DataShape shape;
+};
+const AwkwardShape kAwkwardShapes[] = {
+    {"rare_classes", {.rare_classes = true}},
+    {"unequal_lengths", {.unequal_lengths = true}},
+    {"a_popular_key", {.popular_key = true}},
+    {"rare_classes_and_unequal_lengths", {.rare_classes = true, .unequal_lengths = true}},
+    {"all_three", {.rare_classes = true, .unequal_lengths = true, .popular_key = true}},
+    {"all_three_and_one_hot_fields",
+     {.rare_classes = true, .unequal_lengths = true, .popular_key = true, .one_hot_fields = true}},
+};
+
+class AwkwardData : public testing::TestWithParam<std::tuple<AwkwardModel, AwkwardShape>> {};
+
+// The scheme and the steps have their defaults.
+TEST_P(AwkwardData, Sixteen_nodes_learn_what_one_learns) {
+  const auto& [model, shape] = GetParam();
+  test::TempFolder folder;
+  Learner learner = model.learner;
+  learner.settings.push_back("data.kind=" + test::data_kind_of(model.format));
+  learner.settings.push_back(
+      "data.train=" +
+      folder.write("rows", test::make_awkward_data(shape.shape, model.size, model.format)));
+  const double on_one_node = mean_metric(learner, {"cluster.nodes=1"}),
+               on_many_nodes = mean_metric(learner, {"cluster.nodes=16"});
+  const double change = on_many_nodes / on_one_node - 1;
+  EXPECT_LT(learner.higher_is_better ? -change : change, 0.1);
+  std::printf("%-9s %-32s %.4f, one %.4f  %+.1f %%\n", model.name.c_str(), shape.name.c_str(),
+              on_many_nodes, on_one_node, 100 * change);
+}
+
+INSTANTIATE_TEST_SUITE_P(Models, AwkwardData,
+                         testing::Combine(testing::ValuesIn(kAwkwardModels),
+                                          testing::ValuesIn(kAwkwardShapes)),
+                         [](const auto& test) {
+                           return std::get<0>(test.param).name + "_with_" +
+                                  std::get<1>(test.param).name;
+                         });
 INSTANTIATE_TEST_SUITE_P(Merges, SameStart, testing::Values("merge"));
 INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("merge"));
 INSTANTIATE_TEST_SUITE_P(Schemes, SameLearning,
