@@ -1,6 +1,7 @@
 #include "hemiola/steps/chunked_sum.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace hemiola::steps {
@@ -84,8 +85,9 @@ void ChunkedSum::on_timer(Instant now, Outbox& out) {
   const bool all_are_ready = step_.contributes.size() > machines_.neighbours().size();
   if (!all_are_ready && tuning_.sabotage != Sabotage::ignores_late_neighbours) return;
 
-  const bool has_begun = begin_chunks(out);
-  if (finish_owned_chunks(out) || copy_from_neighbour(out) || has_begun) wake(now, out);
+  const bool has_stored = store_results(), has_begun = begin_chunks(out);
+  if (finish_owned_chunks(out) || copy_from_neighbour(out) || has_stored || has_begun)
+    wake(now, out);
   const bool has_slice = step_.first_unfinished == step_.slice.size() ||
                          tuning_.sabotage == Sabotage::offers_slice_early;
   if (has_slice && !std::exchange(step_.has_offered_slice, true)) {
@@ -196,10 +198,24 @@ bool ChunkedSum::finish_owned_chunks(Outbox& out) {
 void ChunkedSum::on_summed_chunk(NodeId owner, const Bytes& values) {
   std::list<uint32_t>& awaited = step_.awaited[owner];
   require_well_formed(!awaited.empty());
-  require_well_formed(
-      accumulator_.take_result(step_.chunks[awaited.front()], values, *step_.outcome, step_.open));
-  mark_finished(awaited.front());
+  step_.results.emplace_back(awaited.front(), values);
   awaited.pop_front();
+}
+
+bool ChunkedSum::store_results() {
+  const size_t count = std::min(step_.results.size(), kChunksPerEvent);
+  std::array<bool, kChunksPerEvent> is_well_formed{};
+  parallel_for_(
+      count, count * chunk_values_ * accumulator_.bytes_per_value(), [&](size_t i, size_t) {
+        const auto& [number, message] = step_.results[i];
+        is_well_formed[i] =
+            accumulator_.take_result(step_.chunks[number], message, *step_.outcome, step_.open);
+      });
+  for (size_t i = 0; i < count; ++i, step_.results.pop_front()) {
+    require_well_formed(is_well_formed[i]);
+    mark_finished(step_.results.front().first);
+  }
+  return count > 0;
 }
 
 void ChunkedSum::mark_finished(uint32_t number) {

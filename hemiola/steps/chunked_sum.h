@@ -74,9 +74,10 @@ class ChunkedSum {
     std::vector<size_t> bytes_sent;                  // by number
     size_t bytes_in_flight = 0;                      // of the chunks between those two
 
-    std::map<NodeId, std::list<uint32_t>> awaited;  // results, by owner
-    std::map<NodeId, std::list<Bytes>> received;    // partial sums, by sender
-    std::deque<Addition> owned;                     // begun and not finished
+    std::map<NodeId, std::list<uint32_t>> awaited;   // results, by owner
+    std::map<NodeId, std::list<Bytes>> received;     // partial sums, by sender
+    std::deque<std::pair<uint32_t, Bytes>> results;  // received and not stored, with their numbers
+    std::deque<Addition> owned;                      // begun and not finished
     size_t machines_in_first_owned = 0;
 
     bool has_offered_slice = false;
@@ -91,7 +92,8 @@ class ChunkedSum {
   void plan();
   std::vector<Bytes> sums_of_machine(Chunk chunk) const;
   bool gather_first_owned();
-  // These three return whether there was anything to do.
+  // These four return whether there was anything to do.
+  bool store_results();
   bool begin_chunks(Outbox& out);
   bool finish_owned_chunks(Outbox& out);
   bool copy_from_neighbour(Outbox& out);
