@@ -79,6 +79,13 @@ void add_fleet_options(CLI::App& app, Command& command) {
       ->type_name("PORT");
 }
 
+void add_gpus_per_node(CLI::App& app, Command& command) {
+  app.add_option("--gpus-per-node", command.launching.gpus_per_node,
+                 "GPUs that each node sees (default: 1, or all if it is alone on its machine)")
+      ->check(CLI::Range(1U, 255U))
+      ->type_name("N");
+}
+
 void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_option(
          "--resume", raw.resume,
@@ -137,6 +144,7 @@ void add_join_options(CLI::App& app, Command& command) {
   app.get_option("job")->description(
       "the launcher's HOST:PORT; or the file or name of a job on this machine");
   add_fleet_options(app, command);
+  add_gpus_per_node(app, command);
   app.add_option("--announce", command.joining.announce,
                  "address at which the other machines reach this one's --port")
       ->type_name("HOST[:PORT]");
@@ -504,6 +512,7 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
                   "package, `gpu` means one per GPU")
       ->check(CLI::Range(0, 1024))
       ->type_name("N");
+  add_gpus_per_node(*run, command);
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   add_out(*run, command, "runs/NAME/N, with the next run number N");

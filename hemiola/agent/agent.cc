@@ -9,6 +9,7 @@
 
 #include "hemiola/agent/folder_copy.h"
 #include "hemiola/agent/gateway.h"
+#include "hemiola/agent/gpus.h"
 #include "hemiola/agent/local_ranks.h"
 #include "hemiola/agent/membership_server.h"
 #include "hemiola/agent/node_process.h"
@@ -307,6 +308,9 @@ class Agent {
     if (!workspace_) {
       workspace_.emplace(welcome, id_);
       if (!is_local_job()) warn_of_starting_over();
+      if (!is_local_job() && welcome.needs_command)
+        local_ranks_.emplace(folder_of_user() + "/ranks", welcome.run_id, environment(),
+                             options_.slots);
     }
     attach(welcome);
   }
@@ -564,23 +568,21 @@ class Agent {
     flags.terminal = flags.colour = false;  // the launcher draws the progress bar
   }
 
-  uint32_t local_rank_of(uint32_t slot) {
-    if (is_local_job() || options_.lacks_command) return slot;
-    if (!local_ranks_)
-      local_ranks_.emplace(folder_of_user() + "/ranks", welcome_.run_id, environment());
-    return local_ranks_->of_slot(slot);
-  }
-
   // A launcher sends no variables, because with one such as LD_PRELOAD it could run its own code.
   NodeCommand command_for(const StartupMessage& startup, uint32_t slot) {
-    const uint32_t rank = local_rank_of(slot);
+    const uint32_t rank = local_ranks_ ? local_ranks_->of_slot(slot) : slot;
     NodeCommand command{options_.command,
                         {{kAgentVariable, request_socket_},
                          {"HEMIOLA_NODE", std::to_string(startup.place.self.value)},
                          {kNodesVariable, std::to_string(startup.nodes)},
                          {"HEMIOLA_RESTARTS", std::to_string(startup.restarts)},
+                         {"HEMIOLA_DEVICE_NOTE", fmt::format("{}/devices{}", folder_.path(), rank)},
                          {"LOCAL_RANK", std::to_string(rank)},
                          {"LOCAL_WORLD_SIZE", std::to_string(std::max(options_.slots, rank + 1))}}};
+    const bool has_neighbours =
+        options_.slots > 1 || rank > 0 || (local_ranks_ && local_ranks_->are_shared());
+    if (startup.user_program && (has_neighbours || options_.gpus_per_node > 0))
+      command.prepare = [this, rank] { gpus_.confine(rank); };
     if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
     if (!startup.thread_count.empty())
       command.variables[kThreadCountVariable] = thread_count(startup.thread_count);
@@ -710,6 +712,7 @@ class Agent {
   std::list<Request> requests_;
   std::optional<NodeOutput> output_;
   std::optional<LocalRanks> local_ranks_;
+  const Gpus gpus_{options_.gpus_per_node};
   WriteQueue own_output_{STDOUT_FILENO}, own_errors_{STDERR_FILENO};
   std::deque<Printed> unsent_;
   std::map<uint64_t, Child> children_, abandoned_;  // by instance

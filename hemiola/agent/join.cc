@@ -72,6 +72,7 @@ int run_bridge(fleet::AgentOptions agent) {
   agent.token = setup.token;
   agent.name = setup.name;
   agent.slots = setup.slots;
+  agent.gpus_per_node = setup.gpus_per_node;
   agent.is_launchers = setup.is_launchers;
   agent.address = net::Address::parse(setup.listen);
   net::Listener gateway = net::Listener::open(setup.listen);
@@ -113,6 +114,7 @@ int join_launcher(const JoinOptions& options, const LaunchOptions& launching) {
                             .lacks_command = launching.command.empty(),
                             .asks = options.asks,
                             .slots = options.nodes,
+                            .gpus_per_node = launching.gpus_per_node,
                             .is_announced = !options.announce.empty()};
   if (options.address == "-") return run_bridge(std::move(agent));
   agent.token = take_token(options.token_file);

@@ -25,9 +25,19 @@ std::string visible_devices(const Environment& environment) {
 }  // namespace
 
 LocalRanks::LocalRanks(const std::string& file, const std::string& run_id,
-                       const Environment& environment)
+                       const Environment& environment, uint32_t slots)
     : file_(::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600)),
-      first_byte_(hash_bytes(run_id + visible_devices(environment)) >> 2) {}
+      first_byte_(hash_bytes(run_id + visible_devices(environment)) >> 2) {
+  if (slots > 0) of_slot(slots - 1);
+}
+
+bool LocalRanks::are_shared() const {
+  constexpr off_t kMostRanks = 1 << 16;
+  struct flock bytes {
+    .l_type = F_WRLCK, .l_start = static_cast<off_t>(first_byte_), .l_len = kMostRanks
+  };
+  return ::fcntl(file_.get(), F_OFD_GETLK, &bytes) == 0 && bytes.l_type != F_UNLCK;
+}
 
 uint32_t LocalRanks::of_slot(uint32_t slot) {
   for (uint32_t rank = ranks_.empty() ? 0 : ranks_.back() + 1; ranks_.size() <= slot; ++rank) {

@@ -1,4 +1,4 @@
-// Gives the nodes of an agent their LOCAL_RANK, by which programs choose a GPU.
+// Gives the nodes of an agent their local ranks, which decide their GPUs.
 //
 // A machine may have several agents of one run, as under torchrun. Those that see the same GPUs
 // take different numbers, by locking bytes of a file that their user's agents share.
@@ -15,10 +15,14 @@ namespace hemiola::fleet {
 
 class LocalRanks {
  public:
-  LocalRanks(const std::string& file, const std::string& run_id, const Environment& environment);
+  // Takes the ranks of the first `slots` slots.
+  LocalRanks(const std::string& file, const std::string& run_id, const Environment& environment,
+             uint32_t slots = 0);
 
   // The rank for Slot::local_rank. It is this agent's until it ends.
   uint32_t of_slot(uint32_t slot);
+  // Whether another agent has a rank.
+  bool are_shared() const;
 
  private:
   const net::Fd file_;

@@ -13,7 +13,9 @@ TEST(LocalRanks, Agents_of_one_run_that_see_the_same_devices_get_different_ranks
   std::optional<LocalRanks> first(std::in_place, file, "run", Environment{});
   LocalRanks second(file, "run", {});
   EXPECT_EQ(first->of_slot(1), 1u);
+  EXPECT_FALSE(first->are_shared());
   EXPECT_EQ(second.of_slot(0), 2u);
+  EXPECT_TRUE(first->are_shared());
   EXPECT_EQ(first->of_slot(0), 0u);
   EXPECT_EQ(LocalRanks(file, "other run", {}).of_slot(0), 0u);
   EXPECT_EQ(LocalRanks(file, "run", {{"CUDA_VISIBLE_DEVICES", "1"}}).of_slot(0), 0u);

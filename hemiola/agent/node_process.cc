@@ -100,6 +100,12 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
   ::setenv("WORLD_SIZE", "1", 1);
   for (const auto& [name, value] : command.variables) ::setenv(name.c_str(), value.c_str(), 1);
   if (state_.user_program) prepare_user_program();
+  try {
+    command.prepare();
+  } catch (const Error& error) {
+    std::fprintf(stderr, "hemiola: %s\n", error.what());
+    ::_exit(kFailedStatus);
+  }
   exec_words(command.words);
   if (state_.node == 0 || !startup.place.on_one_machine) {
     const char* error = std::strerror(errno);

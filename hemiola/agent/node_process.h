@@ -9,6 +9,7 @@
 #include <sys/types.h>
 #include <unistd.h>
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,6 +25,7 @@ struct NodeCommand {
   std::vector<std::string> words;  // the executable and its arguments
   Environment variables;           // besides those of the agent
   int output = STDOUT_FILENO, errors = STDERR_FILENO;
+  std::function<void()> prepare = [] {};  // is called in the new process, and may throw Error
 };
 
 class NodeProcess {

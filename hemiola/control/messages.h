@@ -259,7 +259,8 @@ struct HostSetup {
   std::string listen;
   uint32_t slots = 0;
   bool is_launchers = false;  // it is on the launcher's machine, for the nodes of -n
-  auto fields() { return std::tie(token, key, name, listen, slots, is_launchers); }
+  uint32_t gpus_per_node = 0;
+  auto fields() { return std::tie(token, key, name, listen, slots, is_launchers, gpus_per_node); }
 };
 
 using Message =

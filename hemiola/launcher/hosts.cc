@@ -61,7 +61,10 @@ Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& to
   for (uint32_t node = 0; node < nodes; ++node) {
     const std::string& name = names[node % names.size()];
     if (host_at(name) == size())
-      hosts_.push_back({{.token = token, .name = name, .is_launchers = is_local}});
+      hosts_.push_back({{.token = token,
+                         .name = name,
+                         .is_launchers = is_local,
+                         .gpus_per_node = options.gpus_per_node}});
     ++hosts_[host_at(name)].setup.slots;
   }
   if (options.is_local()) return;
@@ -128,6 +131,7 @@ void Hosts::become_agent(const HostSetup& setup, net::Fd parent) const try {
                            .command = node_command_of(options_),
                            .lacks_command = options_.command.empty(),
                            .slots = setup.slots,
+                           .gpus_per_node = setup.gpus_per_node,
                            .is_launchers = setup.is_launchers,
                            .address = listens ? net::Address::parse(setup.listen) : net::Address()};
   ::_exit(run_child_agent(agent,

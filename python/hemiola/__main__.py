@@ -39,8 +39,9 @@ def on_ray(words, command):
 
     from ._base.optional import import_optional
     from ._core import Error
-    if has_option(words, "--listen", "--hosts"):
-        raise Error("Ray chooses the machines; leave out --listen and --hosts")
+    if has_option(words, "--listen", "--hosts", "--gpus-per-node"):
+        raise Error("Ray chooses the machines and their GPUs; leave out --listen, --hosts and "
+                    "--gpus-per-node")
     ray = import_optional("ray", "--on ray")
     from .ray._launcher import RayLauncher
     try:
@@ -69,6 +70,13 @@ def tasks_sharing_gpus():
     return -(-tasks // machines)
 
 
+def gpus_per_node(words):
+    """The program reports a value that is not valid."""
+    parts = [part for word in words for part in word.split("=", 1)]
+    given = [value for name, value in zip(parts, parts[1:]) if name == "--gpus-per-node"]
+    return max(1, int(given[-1])) if given and given[-1].isdecimal() else 1
+
+
 def gpu_count(words):
     from ._base.optional import import_optional
     if has_option(words, "--hosts", "--on"):
@@ -77,7 +85,7 @@ def gpu_count(words):
     accelerator = import_optional("torch", "-n gpu").accelerator
     if not accelerator.is_available():
         raise ValueError("-n gpu: PyTorch sees no GPU or other accelerator; give a number of nodes")
-    return max(1, accelerator.device_count() // tasks_sharing_gpus())
+    return max(1, accelerator.device_count() // (tasks_sharing_gpus() * gpus_per_node(words)))
 
 
 def with_gpu_count(words):

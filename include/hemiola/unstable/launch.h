@@ -62,6 +62,9 @@ struct LaunchOptions {
   std::string listen;
   // How many nodes the launcher starts, or each task of a scheduler. By default, cluster.nodes.
   std::optional<uint32_t> own_nodes;
+  // How many GPUs a node of a user program sees. By default it is one, or all if the machine has
+  // no other node.
+  uint32_t gpus_per_node = 0;
   // Rank 0 is the launcher, and the others run an agent. `listen` overrides the task's address.
   std::optional<SchedulerTask> task;
   uint16_t port = 0;  // at which each machine accepts the links of the others; 0: any
@@ -92,8 +95,9 @@ struct JoinOptions {
   bool asks = true;        // before it runs a command that the launcher shares
 };
 
-// Runs nodes of a launcher's job on this machine, with the `command`, `program` and `port` of
-// `launching`. Returns the exit code. Throws Error. REQUIRES: this process has no other thread.
+// Runs nodes of a launcher's job on this machine, with the `command`, `program`, `port` and
+// `gpus_per_node` of `launching`. Returns the exit code. Throws Error. REQUIRES: this process has
+// no other thread.
 int join_launcher(const JoinOptions& options, const LaunchOptions& launching);
 
 // ---- Watching and resizing a running job

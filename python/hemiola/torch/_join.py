@@ -8,7 +8,7 @@ import torch
 
 from .._core import Error, launcher_setting_keys
 from .._runtime.run import setting_texts
-from ._devices.choice import device_of, make_current
+from ._devices.choice import claim_devices_of
 from ._embeddings.modules import embeddings_in
 from ._embeddings.saved import check_embeddings
 from ._exact_run import ExactRun
@@ -48,7 +48,7 @@ def join(model: torch.nn.Module,
     then be equal on all nodes, so call torch.manual_seed() before you make the model.
 
     Args:
-        model: a module on the CPU or on one accelerator, such as device().
+        model: a module on the CPU, on device(), or spread over several accelerators.
         optimizer: an optimizer, or a list of them. A model that has only embeddings needs none.
         state: the other objects that training changes, such as a scheduler, a GradScaler or a
             moving average. They need state_dict() and load_state_dict().
@@ -78,7 +78,7 @@ def join(model: torch.nn.Module,
     check_objects(objects)
     if not state:  # any other object might hold the scheduler
         warn_of_missing_schedulers(optimizers, [], "join(state=[...])", stacklevel=3)
-    make_current(device_of(model))
+    claim_devices_of(model)
 
     scheme = None if scheme == "exact" else scheme
     has_embeddings = bool(embeddings_in(model))

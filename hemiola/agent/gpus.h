@@ -1,0 +1,35 @@
+// Shows each node of a machine only its own GPUs, so that a script which takes "cuda", or all that
+// it sees, is right as it is.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+namespace hemiola::fleet {
+
+// The value of CUDA_VISIBLE_DEVICES for the node with this local rank. `allowed` is the agent's own
+// value, or empty, and has `usable` valid entries. Nodes share GPUs in turn if there are too few.
+// REQUIRES: 0 < per_node <= usable.
+std::string gpus_of_rank(uint32_t rank, uint32_t per_node, uint32_t usable,
+                         const std::string& allowed);
+
+class Gpus {
+ public:
+  // `per_node` is 0 unless the user has given it.
+  explicit Gpus(uint32_t per_node);
+
+  // Sets the variables of this process, which is to become a node. Without NVIDIA's driver it
+  // leaves them alone. It may take seconds, or hang, so the agent itself must not call it.
+  // Throws Error.
+  void confine(uint32_t rank) const;
+
+ private:
+  const uint32_t per_node_;
+  // Shared with the children, of which the first counts. If a GPU vanished and they counted again,
+  // its node would move to a neighbour's.
+  const std::shared_ptr<std::atomic<uint32_t>> usable_;
+};
+
+}  // namespace hemiola::fleet
