@@ -207,7 +207,7 @@ std::string Coordinator::difference_of(const Member& member, const DataFingerpri
   if (const Fingerprint* other = first_difference(data.fingerprints, own->second.fingerprints)) {
     const Member self{options_.self, options_.address};
     const std::string text = difference_text(*other, member.description(), self.description());
-    if (!options_.warns_of_mismatch) return text + kHowToTolerate;
+    if (!options_.warns_of_mismatch) return text + how_to_tolerate(*other);
     if (warned_of_.insert(member.instance).second) out.log(Level::warning, text);
   }
   return judge_data(member.node, data, options_.self, own->second);

@@ -20,8 +20,12 @@ bool match(const Fingerprint& a, const Fingerprint& b) {
   return distance <= std::max(a.tolerance, b.tolerance);
 }
 
-const char* likely_cause(Fingerprint::Kind kind) {
-  switch (kind) {
+const char* likely_cause(const Fingerprint& own) {
+  switch (own.kind) {
+    case Fingerprint::Kind::precision:
+      return own.hash == fingerprint_of_sums(true).hash
+                 ? "pass precision=\"fixed64\" to its join(), or in an adapter's join_options"
+                 : "pass precision=\"float32\" to its join(), or in an adapter's join_options";
     case Fingerprint::Kind::code:
       return "one of them is an old copy, or was edited after the job had started";
     case Fingerprint::Kind::weights:
@@ -35,6 +39,10 @@ const char* likely_cause(Fingerprint::Kind kind) {
 
 }  // namespace
 
+Fingerprint fingerprint_of_sums(bool are_float32) {
+  return {Fingerprint::Kind::precision, "the precision of its sums", are_float32};
+}
+
 void write(Writer& out, const Fingerprints& fingerprints) {
   out.put(static_cast<uint32_t>(fingerprints.size()));
   for (const auto& [kind, name, hash, values, tolerance] : fingerprints)
@@ -46,7 +54,7 @@ Fingerprints read_fingerprints(Reader& in) {
   for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
     fingerprints.push_back({in.get<Fingerprint::Kind>(), in.get_text(), in.get<uint64_t>(),
                             in.get_all<double>(), in.get<double>()});
-    if (fingerprints.back().kind > Fingerprint::Kind::example) in.fail();
+    if (fingerprints.back().kind > Fingerprint::Kind::precision) in.fail();
   }
   return fingerprints;
 }
@@ -65,7 +73,13 @@ const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints&
 
 std::string difference_text(const Fingerprint& own, const std::string& who,
                             const std::string& other) {
-  return fmt::format("{} differs from {} in {}; {}", who, other, own.name, likely_cause(own.kind));
+  return fmt::format("{} differs from {} in {}; {}", who, other, own.name, likely_cause(own));
+}
+
+std::string how_to_tolerate(const Fingerprint& own) {
+  return own.kind == Fingerprint::Kind::precision
+             ? ""
+             : " (if it is harmless, set cluster.on_mismatch=warn)";
 }
 
 }  // namespace hemiola

@@ -11,6 +11,9 @@ namespace hemiola {
 
 using Fingerprints = std::vector<Fingerprint>;
 
+// Its default depends on the device, so a node that differs needs to be told what to pass.
+Fingerprint fingerprint_of_sums(bool are_float32);
+
 void write(Writer& out, const Fingerprints& fingerprints);
 Fingerprints read_fingerprints(Reader& in);
 
@@ -21,6 +24,7 @@ const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints&
 std::string difference_text(const Fingerprint& own, const std::string& who,
                             const std::string& other);
 
-inline constexpr const char* kHowToTolerate = " (if it is harmless, set cluster.on_mismatch=warn)";
+// What follows that sentence in a refusal.
+std::string how_to_tolerate(const Fingerprint& own);
 
 }  // namespace hemiola

@@ -37,6 +37,7 @@ std::span<float> ExactSteps::result(size_t tensor) const {
   return worker_->program.result(tensor);
 }
 const StepTotals& ExactSteps::totals() const { return worker_->program.last_step().totals; }
+StepMemory ExactSteps::pinnable_memory() { return worker_->program.pinnable_memory(); }
 std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const {
   return worker_->micro_batches.upcoming();
 }

@@ -286,6 +286,9 @@ std::span<const EpochRecord> Run::history() const { return worker_.records.all()
 EventStream& Run::events() { return *worker_.setup.events; }
 
 bool Run::averages() const { return worker_.setup.settings.averages(); }
+bool Run::compresses() const {
+  return worker_.setup.engine().sync.average.codec != CodecRule::Kind::none;
+}
 uint64_t Run::seed() const { return worker_.setup.engine().seed; }
 int Run::workers() const {
   return static_cast<int>(worker_.setup.settings.nodes() * worker_.setup.settings.workers());

@@ -143,7 +143,8 @@ void Accumulator::release_memory() {
 void Accumulator::release_result() {
   constexpr size_t kLargeBytes = 32 << 20;  // malloc() too returns such blocks to the kernel
   const size_t bytes = size() * sizeof(float);
-  if (arena_ && bytes >= kLargeBytes) arena_->release(result_offset({}), bytes);
+  if (arena_ && bytes >= kLargeBytes && !is_kept_in_place_)
+    arena_->release(result_offset({}), bytes);
 }
 
 bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {

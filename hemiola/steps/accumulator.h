@@ -7,9 +7,9 @@
 // Under sync.compress the sums count units of the grid (grid.h). They travel packed without loss,
 // and the total is rounded once more, relative to the magnitude of each of its blocks.
 //
-// Thread safety: the program's thread calls add(), result(tensor) and release_memory(), and reads
-// the grid. The event loop calls everything else. The protocol ensures that they never do so at the
-// same time.
+// Thread safety: the program's thread calls add(), result(tensor), keep_in_place() and
+// release_memory(), and reads the grid. The event loop calls everything else. The protocol ensures
+// that they never do so at the same time.
 #pragma once
 
 #include <cstddef>
@@ -62,6 +62,11 @@ class Accumulator {
   // The same for a large result alone, unless it is in shared memory, whose pages are slow to get
   // back. The next micro-batches can then use its memory.
   void release_result();
+  // Turns release_result() off, because a device would go on using the released pages.
+  StepMemory keep_in_place() {
+    is_kept_in_place_ = true;
+    return {sums(), result(Chunk{0, size()})};
+  }
 
   // Whether any tensor that overlaps the chunk has a sum in this step.
   bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
@@ -151,6 +156,7 @@ class Accumulator {
   // The segment is in one of these.
   SharedMemory* shared_ = nullptr;
   std::shared_ptr<Arena<std::byte>> arena_;
+  bool is_kept_in_place_ = false;
 };
 
 }  // namespace hemiola::steps

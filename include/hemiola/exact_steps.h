@@ -159,6 +159,12 @@ struct StepTotals {
   bool is_on_device = false;
 };
 
+// All tensors in order: as DeviceSum::begin_download() gets them, and as result() returns them.
+struct StepMemory {
+  std::span<std::byte> sums;
+  std::span<float> results;
+};
+
 // A micro-batch of the current step (steps_ahead is 0) or of the next one (1).
 struct UpcomingMicroBatch {
   uint32_t steps_ahead = 0;
@@ -191,6 +197,10 @@ class ExactSteps {
   // if a contribution to it was not finite. After a local step it is always empty.
   std::span<float> result(size_t tensor) const;
   const StepTotals& totals() const;
+  // For a device that is to read and write the engine's memory itself. From this call on its pages
+  // stay in place until local steps begin, so they may be pinned. If the results have at least
+  // 1 MiB, nothing else shares these pages. Call it inside a loop of steps.
+  StepMemory pinnable_memory();
   // Whether the current step is a local one. Under "diloco", training begins with exact steps; the
   // setting sync.warm_start gives their number as a fraction of the `count` of steps() (times the
   // number of epochs, inside Run::epochs()), and sync.warm_start_limit caps it.

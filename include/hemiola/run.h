@@ -226,6 +226,8 @@ class Run {
 
   // Whether the scheme, which the launching command may have set, averages replicas.
   bool averages() const;
+  // Likewise for whether sync.compress is set.
+  bool compresses() const;
   // The job's random seed: the setting job.seed, which the launching command may have set too.
   uint64_t seed() const;
   // The number of workers on all nodes that this run was launched with. It does not change when

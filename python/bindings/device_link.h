@@ -4,13 +4,11 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <cstring>
 #include <functional>
 #include <mutex>
 #include <utility>
 
 #include "hemiola/device_sum.h"
-#include "hemiola/error.h"
 
 namespace hemiola {
 
@@ -20,9 +18,9 @@ class DeviceLink : public DeviceSum {
   explicit DeviceLink(Add add) : add_(std::move(add)) {}
 
   void add(std::span<const Factors> factors, bool is_first) override { add_(factors, is_first); }
-  void begin_download(std::span<std::byte> to) override {
+  // Python knows the target from ExactSteps::pinnable_memory().
+  void begin_download(std::span<std::byte>) override {
     const std::lock_guard lock(mutex_);
-    target_ = to;
     is_downloading_ = true;
     changed_.notify_all();
   }
@@ -34,17 +32,16 @@ class DeviceLink : public DeviceSum {
     changed_.wait(lock, [this] { return is_downloading_ || is_closed_; });
     return !is_closed_;
   }
-  void write(size_t offset, std::span<const std::byte> sums) {
-    const std::lock_guard lock(mutex_);
-    if (is_closed_) return;
-    if (offset + sums.size() > target_.size()) throw Error("a download exceeds the step's sums");
-    std::memcpy(target_.data() + offset, sums.data(), sums.size());
-  }
   void end_download() {
     const std::lock_guard lock(mutex_);
-    if (!is_closed_) is_downloading_ = false;
+    is_downloading_ = false;
+    changed_.notify_all();
   }
-  // Afterwards the engine's memory is not touched any more, and so no download completes.
+  void wait_until_idle() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return !is_downloading_ || is_closed_; });
+  }
+  // No later download completes.
   void close() {
     const std::lock_guard lock(mutex_);
     is_closed_ = true;
@@ -55,8 +52,7 @@ class DeviceLink : public DeviceSum {
   const Add add_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::span<std::byte> target_;
-  std::atomic<bool> is_downloading_ = false;  // polled without the mutex, which write() holds long
+  std::atomic<bool> is_downloading_ = false;  // the event loop polls it
   bool is_closed_ = false;
 };
 

@@ -28,7 +28,8 @@ constexpr auto kSameValue = [](auto value) { return static_cast<uint64_t>(value)
 
 // The facts of a Python program say where each tensor of its model is in the replica. A replica is
 // restored by position, so with other facts the weights would end up in the wrong tensors.
-Description description_of(const std::map<std::string, double>& facts, uint64_t examples) {
+Description description_of(const std::map<std::string, double>& facts, uint64_t examples,
+                           const std::string& text) {
   const auto require_same_facts = [facts](const Manifest& saved, bool) {
     if (facts.empty() || saved.facts.empty() || saved.facts == facts) return ResumeChoice{};
     throw Error(
@@ -36,7 +37,7 @@ Description description_of(const std::map<std::string, double>& facts, uint64_t 
         "the model as in the run that has saved it",
         ErrorCode::incompatible);
   };
-  return {.facts = facts, .examples = examples, .on_resume = require_same_facts};
+  return {.facts = facts, .examples = examples, .text = text, .on_resume = require_same_facts};
 }
 
 struct ResultOwner {
@@ -131,10 +132,10 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("replica", &PythonWorker::replica)
       .def("require_same", require_same)
       .def("history", history_of);
-  worker.def(
-      "describe", [](Self self, const std::map<std::string, double>& facts, uint64_t examples) {
-        self.call_for_effect([&](Run& run) { run.describe(description_of(facts, examples)); });
-      });
+  worker.def("describe", [](Self self, const std::map<std::string, double>& facts,
+                            uint64_t examples, const std::string& text) {
+    self.call_for_effect([&](Run& run) { run.describe(description_of(facts, examples, text)); });
+  });
   worker.def(
       "epochs",
       [](Self self, std::optional<int> count) {
@@ -162,6 +163,7 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("seed", [](Self self) { return self.call([](Run& run) { return run.seed(); }); });
   worker.def("averages",
              [](Self self) { return self.call([](Run& run) { return run.averages(); }); });
+  worker.def("compresses", [](Self self) { return self.call(std::mem_fn(&Run::compresses)); });
   worker.def("block_totals",
              [](Self self) { return self.call([](Run& run) { return run.totals().sums; }); });
   worker.def("sum", [](Self self, std::vector<double> values) {
@@ -213,12 +215,9 @@ void bind_device_link(nb::module_& m, nb::class_<PythonWorker>& worker) {
       .def(
           "wait_for_request", [](Link self) { return self.link->wait_for_request(); }, without_gil)
       .def("end_download", [](Link self) { self.link->end_download(); })
-      .def("close", [](Link self) { self.link->close(); })
-      .def("write", [](Link self, size_t offset, nb::handle sums) {
-        const PythonBuffer buffer(sums);
-        const nb::gil_scoped_release released;
-        self.link->write(offset, buffer.bytes());
-      });
+      .def(
+          "wait_until_idle", [](Link self) { self.link->wait_until_idle(); }, without_gil)
+      .def("close", [](Link self) { self.link->close(); });
   m.def("dither",
         [] { return nb::bytes(DeviceSum::dither().data(), DeviceSum::dither().size_bytes()); });
   worker.def("device_link", [](Self self, nb::object add) {
@@ -261,6 +260,13 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
     if (result.empty()) return nb::none();
     const nb::object owner = nb::cast(ResultOwner{self.owner_of_results()});
     return nb::ndarray<nb::numpy, float>(result.data(), {result.size()}, owner).cast();
+  });
+  worker.def("pinnable_memory", [](Self self) {
+    const auto [sums, results] = self.call([&](Run&) { return self.exact().pinnable_memory(); });
+    const nb::object owner = nb::cast(ResultOwner{self.owner_of_results()});
+    return nb::make_tuple(
+        nb::ndarray<nb::numpy, uint8_t>(sums.data(), {sums.size()}, owner).cast(),
+        nb::ndarray<nb::numpy, float>(results.data(), {results.size()}, owner).cast());
   });
   worker.def("step_totals", [](Self self) {
     const StepTotals totals = self.call([&](Run&) { return self.exact().totals(); });

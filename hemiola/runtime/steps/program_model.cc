@@ -176,4 +176,9 @@ std::span<float> ProgramModel::result(size_t tensor) const {
   return is_used ? node_->accumulator.result(tensor) : std::span<float>();
 }
 
+StepMemory ProgramModel::pinnable_memory() {
+  if (!node_) throw Error("call pinnable_memory() inside a loop of steps");
+  return node_->accumulator.keep_in_place();
+}
+
 }  // namespace hemiola::runtime

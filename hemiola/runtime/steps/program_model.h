@@ -33,6 +33,7 @@ class ProgramModel {
   void skip_to(uint64_t steps) { steps_done_ = steps; }
   const steps::StepOutcome& last_step() const { return outcome_; }
   std::span<float> result(size_t tensor) const;
+  StepMemory pinnable_memory();
 
   // A new process fetches the state from a node or a checkpoint, and loads it at its target.
   void fetch(WorkerGeneration& generation);

@@ -379,6 +379,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
     describe_compression(config_.sync.average.codec, *exact_steps_);
   }
   digest_of_exact_model_ = digest_of(model);
+  fingerprints_.push_back(fingerprint_of_sums(model.precision == SumPrecision::float32));
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",
                        model.check_every);

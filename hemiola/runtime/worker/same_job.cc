@@ -122,7 +122,7 @@ std::string SameJob::difference(const WorkerGeneration& generation, const Finger
   const Fingerprint* other = first_difference(own, reference);
   if (!other) return "";
   const std::string text = difference_text(*other, generation.node.self.description(), whose);
-  if (!setup_.engine().cluster.warns_of_mismatch) return text + kHowToTolerate;
+  if (!setup_.engine().cluster.warns_of_mismatch) return text + how_to_tolerate(*other);
   if (!std::exchange(has_warned_, true)) setup_.events->log(Level::warning, text);
   return "";
 }

@@ -8,7 +8,7 @@ namespace hemiola {
 
 // Stands for something that must be the same in all processes of a job (Run::require_same()).
 struct Fingerprint {
-  enum class Kind : uint8_t { code, weights, example };
+  enum class Kind : uint8_t { code, weights, example, precision };  // the engine adds the last
 
   Kind kind = Kind::example;
   // Such as "example 17". Only names that both processes have are compared, repeated ones in order.

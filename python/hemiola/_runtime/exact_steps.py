@@ -69,6 +69,10 @@ class ExactSteps:
         """
         return self._engine.call("result", tensor)
 
+    def pinnable_memory(self) -> tuple[np.ndarray, np.ndarray]:
+        """Views like those of result(): the bytes of all sums, and all results."""
+        return self._engine.call("pinnable_memory")
+
     def totals(self) -> tuple[int, float, list[float]]:
         """The last step's examples, its weight, and the weighted means of its values."""
         return self._engine.call("step_totals")

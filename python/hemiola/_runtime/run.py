@@ -111,8 +111,8 @@ class Run:
         self._block_loops_ended = 0
         self._is_in_mean = False
         self._has_tables = False
-        # Kept for describe(), because each call replaces the engine's whole description.
-        self._facts: Mapping[str, float] = {}
+        # Each call of the engine's describe() replaces all of these.
+        self._description: dict[str, Any] = {"facts": {}, "examples": 0, "text": ""}
         self._trackers: list[Tracker] = []
         self._result: Result | None = None
         self._was_leader = self._was_writer = False
@@ -196,8 +196,7 @@ class Run:
         Only the scheme "merge" requires it, to spread the merges of the nodes' changes evenly over
         an epoch.
         """
-        self._engine.call("describe", self._facts,
-                          whole_number(examples, "the number of examples", 1))
+        self._describe(examples=whole_number(examples, "the number of examples", 1))
 
     # Several tables in one request to each node
 
@@ -578,10 +577,10 @@ class Run:
         self._save_exact_state = save
         return ExactSteps(self._engine)
 
-    def _describe_tensors(self, facts: Mapping[str, float]) -> None:
-        """Stores in the saved model where each tensor is in its replica."""
-        self._facts = facts
-        self._engine.call("describe", facts, 0)
+    def _describe(self, **fields: Any) -> None:
+        """`facts` say where each tensor is in its replica, and `text` is printed at the start."""
+        self._description |= fields
+        self._engine.call("describe", *self._description.values())
 
     def _require_same(self, fingerprints: Iterable[Fingerprint]) -> None:
         """As Run::require_same() in C++."""

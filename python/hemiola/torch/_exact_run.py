@@ -7,7 +7,7 @@ import torch
 
 from .._core import Error
 from ._data.stream import is_stream
-from ._devices.choice import device_of
+from ._devices.choice import device_of, devices_of
 from ._devices.rounding import describe_rounding
 from ._embeddings.exact_rows import ExactRows
 from ._embeddings.modules import embeddings_in
@@ -53,7 +53,9 @@ class ExactRun(Run):
             replica = _replica_of(model, optimizers, objects) if self.averages else None
             rows = ExactRows(self, model) if embeddings_in(model) else None
             tensors = self._gradients.declarations + training_state.buffers.declarations
-            precision = precision or ("float32" if replica else "fixed64")
+            precision = precision or self._default_precision()
+            if not replica:
+                self._describe(text=self._promise(precision))
             engine = self._exact_steps(
                 tensors=tensors, precision=precision,
                 save=training_state.save, load=training_state.load, hash=training_state.hash,
@@ -65,8 +67,8 @@ class ExactRun(Run):
                 rounding=self._describe_rounding,
                 expects_overflow=training_state.expects_overflow)
             self._compare_frozen(training_state.parameters.frozen_at_join)
-            device = device_of(model) if sum_on_device else torch.device("cpu")
-            self._sums = StepSums(engine, tensors, precision, device, optimizers)
+            self._sums = StepSums(engine, tensors, self._gradients.owners, devices_of(model),
+                                  precision, sum_on_device)
         except BaseException as error:
             self._engine.close(error)
             raise
@@ -77,6 +79,23 @@ class ExactRun(Run):
     @property
     def steps_done(self) -> int:
         return self._stepper.engine.steps_done
+
+    def _has_deterministic_kernels(self) -> bool:
+        return not devices_of(self.model) or torch.are_deterministic_algorithms_enabled()
+
+    def _default_precision(self) -> str:
+        """Fixed point takes twice the memory, so it is for jobs that can have equal bits."""
+        needs_integers = self._has_deterministic_kernels() or self._engine.call("compresses")
+        return "fixed64" if needs_integers and not self.averages else "float32"
+
+    def _promise(self, precision: str) -> str:
+        if not self._has_deterministic_kernels():
+            bits = "for the same bits, call torch.use_deterministic_algorithms(True) before join()"
+        elif precision == "fixed64":
+            bits = "the same bits on machines that round alike"
+        else:
+            bits = "the last bits vary"
+        return f"exact steps in {precision}: the same batches on any nodes; {bits}\n"
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         check_dataset(dataset)

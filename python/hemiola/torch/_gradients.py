@@ -31,9 +31,11 @@ class Gradients:
                              for name, parameter in parameters.items()]
         # Maps the index of a parameter's tensor to the index of its tensor of touched rows.
         self._rows_tensor: dict[int, int] = {}
+        self.owners = list(self._parameters)  # of the declared tensors
         for number, (name, parameter) in enumerate(parameters.items()):
             if parameter in maybe_sparse:
                 self._rows_tensor[number] = len(self.declarations)
+                self.owners.append(parameter)
                 self.declarations.append((f"{name} (touched rows)", len(parameter) + 1, False))
 
     def clear(self) -> None:

@@ -63,10 +63,11 @@ def join(model: torch.nn.Module,
             nodes. The default is the script's torch.manual_seed(), or else 1.
         **options: those of hemiola.join(), such as folder, resume, settings and on_event. Exact
             steps have three more. `precision` is that of the sum of gradients: "fixed64" gives the
-            same bits on any number of nodes, and "float32", which is the default for the warm
-            start of "diloco", takes less traffic and memory.
+            same bits on any number of nodes, and "float32" takes less traffic and memory. That is
+            the default on an accelerator, unless `compress` is set or the script has called
+            torch.use_deterministic_algorithms(True), and for the warm start of "diloco".
             `check_every` is the number of steps between two comparisons of the nodes' models (32).
-            `sum_on_device=False` saves an accelerator 8 bytes per trained parameter, but is slow.
+            `sum_on_device=False` saves an accelerator the memory of the sum, but is slow.
     """
     seed = seed_of_script() if seed is None else seed
     model = getattr(model, "_orig_mod", model)

@@ -125,9 +125,9 @@ class Stepper:
             self._local_gradients = None
             return
         first_buffer = len(self._gradients.declarations)
-        result = self._sums.take_results()
-        self._gradients.assign(result)
-        self._state.buffers.apply(lambda number: result(first_buffer + number))
+        with self._sums.results() as result:
+            self._gradients.assign(result)
+            self._state.buffers.apply(lambda number: result(first_buffer + number))
 
     def refuse_evaluation(self) -> None:
         """Steps count as training, and a checkpoint between them would save swapped weights."""

@@ -1,1 +1,1 @@
-"""Models on accelerators. Nothing here is specific to a vendor."""
+"""Models on accelerators. Only the pinning of the engine's memory is specific to a vendor."""

@@ -40,9 +40,14 @@ def upload(tensor: torch.Tensor, device: torch.device) -> torch.Tensor:
 def download(tensors: Sequence[torch.Tensor]) -> list[torch.Tensor]:
     """Like tensor.cpu() for each, with one wait."""
     copies = [tensor.to("cpu", non_blocking=_is_asynchronous(tensor.device)) for tensor in tensors]
-    for device in filter(_is_asynchronous, {tensor.device for tensor in tensors}):
-        torch.accelerator.current_stream(device).synchronize()
+    wait_for(tensor.device for tensor in tensors)
     return copies
+
+
+def wait_for(devices: Iterable[torch.device]) -> None:
+    """Waits for this thread's stream on each."""
+    for device in filter(_is_asynchronous, set(devices)):
+        torch.accelerator.current_stream(device).synchronize()
 
 
 def _groups(values: Iterable[Any]) -> list[list[int]]:

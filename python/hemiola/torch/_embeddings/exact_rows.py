@@ -23,7 +23,7 @@ class ExactRows:
         self._steps = 0  # that this process has committed
         self._last_update: int | None = None  # their number when an optimizer last took a step
         run.table(PROGRESS)
-        run._describe_tensors(self.dense.facts())
+        run._describe(facts=self.dense.facts())
         run.state("torch_frozen_rows", self)
         connect(model, self._tables)
 

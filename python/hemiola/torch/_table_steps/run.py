@@ -44,7 +44,7 @@ class TableRun(Run):
                 dense.copy_tensors_in()
                 self.replica(replica.NAME, dense.values, dense.statistics)
             self._compare_frozen(FrozenParameters(dict(model.named_parameters())))
-            self._describe_tensors(dense.facts())
+            self._describe(facts=dense.facts())
             self._engine.call("state", "torch_state", node_state.save, node_state.load)
         except BaseException as error:
             self._engine.close(error)
