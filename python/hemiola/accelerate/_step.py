@@ -16,7 +16,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from .._core import Error
 from ..torch import Run, Step
-from ..torch._buffers import persistent_buffers
+from ..torch._buffers import is_quantised_weight, persistent_buffers
 from ..torch._seeds import derive_key, seed_generators
 
 _NO_MORE = object()
@@ -124,14 +124,16 @@ class StepIterations:
     def _keeping_result(self) -> Iterator[None]:
         """Protects the committed step from a forward pass and from model.zero_grad()."""
         model, gradients = self._run.model, self._gradients()
-        buffers = {name: buffer.clone() for name, buffer in persistent_buffers(model).items()}
+        buffers = {name: buffer.clone() for name, buffer in persistent_buffers(model).items()
+                   if not is_quantised_weight(buffer)}
         for parameter in gradients:
             parameter.grad = None
         yield
         for parameter, gradient in gradients.items():
             parameter.grad = gradient
         for name, buffer in persistent_buffers(model).items():
-            buffer.detach().copy_(buffers[name])
+            if name in buffers:
+                buffer.detach().copy_(buffers[name])
 
     def _require_same_learning_rates(self) -> None:
         rates = [group.get("lr") for group in self._groups()]

@@ -6,6 +6,8 @@ After each micro-batch the buffers are restored, and their changes are summed li
   matches a single process, provided that each micro-batch calls the layer equally often.
 - An int32 or int64 with a single element is a counter, whose changes add up.
 - For any other buffer the mean of the changes is taken.
+
+Quantised weights in buffers, as in GPTQ and AWQ, count as frozen parameters instead.
 """
 
 import math
@@ -22,6 +24,8 @@ from torch.utils.hooks import RemovableHandle
 from .._core import Error
 from ._devices.transfers import copy_all, largest_magnitudes, numbers, upload
 from ._sums import Results
+
+_FEWEST_WEIGHT_BYTES = 1 << 16
 
 
 @dataclass
@@ -75,11 +79,24 @@ def persistent_buffers(model: torch.nn.Module) -> dict[str, torch.Tensor]:
     return {name: getattr(module, attribute) for name, module, attribute in buffer_places(model)}
 
 
+def is_quantised_weight(buffer: torch.Tensor) -> bool:
+    """Counts, labels and indices, which training changes, are mostly int64."""
+    return (buffer.layout is torch.strided and buffer.nbytes >= _FEWEST_WEIGHT_BYTES
+            and (buffer.dtype is torch.int32 or buffer.element_size() == 1)
+            and buffer.dtype is not torch.bool)
+
+
+def weight_places(model: torch.nn.Module) -> list[tuple[str, torch.nn.Module, str]]:
+    return [(name, module, attribute) for name, module, attribute in buffer_places(model)
+            if is_quantised_weight(getattr(module, attribute))]
+
+
 class Buffers:
     def __init__(self, model: torch.nn.Module) -> None:
         self._buffers = [_Buffer(name, module, attribute,
                                  getattr(module, attribute).detach().clone())
-                         for name, module, attribute in buffer_places(model)]
+                         for name, module, attribute in buffer_places(model)
+                         if not is_quantised_weight(getattr(module, attribute))]
         # Sparse, empty and complex buffers cannot be summed, so they must stay constant.
         self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
                         and buffer.before.numel() and not buffer.before.is_complex()]
@@ -171,31 +188,35 @@ class Buffers:
                         "a cache, register it with persistent=False")
 
 
-class OutsideBuffers:
-    """The buffers of the modules in `state=`. No micro-batch of an exact step may change them.
+class ConstantBuffers:
+    """Those that no micro-batch of an exact step may change: of `state=`, and quantised weights.
 
     Tensors from inference_mode() are left out, because they have no version counter.
     """
 
     def __init__(self, model: torch.nn.Module, objects: Sequence[object]) -> None:
         own = set(model.modules())
-        self._places = [(f"'{name}' of state[{number}]", module, attribute)
-                        for number, thing in enumerate(objects)
-                        if isinstance(thing, torch.nn.Module)
-                        for name, module, attribute in buffer_places(thing)
-                        if module not in own and not getattr(module, attribute).is_inference()]
+        places = [(f"'{name}' of state[{number}]", module, attribute,
+                   "make that module a part of the model, for example with nn.ModuleDict, or call "
+                   "eval() on it")
+                  for number, thing in enumerate(objects) if isinstance(thing, torch.nn.Module)
+                  for name, module, attribute in buffer_places(thing) if module not in own]
+        places += [(f"'{name}'", module, attribute,
+                    "it counts as quantised weights unless you make it int64 or float32")
+                   for name, module, attribute in weight_places(model)]
+        self._places = [place for place in places if not getattr(*place[1:3]).is_inference()]
         self._remembered: list[tuple[torch.Tensor, int]] = []
 
     def remember(self) -> None:
-        tensors = (getattr(module, attribute) for _, module, attribute in self._places)
+        tensors = (getattr(module, attribute) for _, module, attribute, _ in self._places)
         self._remembered = [(tensor, tensor._version) for tensor in tensors]
 
     def require_unchanged(self) -> None:
-        for (name, module, attribute), (tensor, version) in zip(self._places, self._remembered):
+        for (name, module, attribute, advice), (tensor, version) in zip(self._places,
+                                                                        self._remembered):
             if getattr(module, attribute) is not tensor or tensor._version != version:
                 raise Error(f"a micro-batch has changed the buffer {name}, so the nodes would "
-                            "differ; make that module a part of the model, for example with "
-                            "nn.ModuleDict, or call eval() on it")
+                            f"differ; {advice}")
 
 
 class BuffersAtJoin:

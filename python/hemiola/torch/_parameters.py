@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 import torch
 
 from .._core import Error
+from ._buffers import weight_places
 from ._devices.hashes import combine_hashes, hash_each
 from ._embeddings.modules import embeddings_in
 
@@ -48,12 +49,15 @@ class Parameters:
 
         self._optimizers = optimizers
         self._optimized_count = self._count_optimized()
-        self.by_name = {name: parameter for parameter, name in names.items() if parameter.numel()}
+        self.by_name: dict[str, torch.Tensor] = {
+            name: parameter for parameter, name in names.items() if parameter.numel()}
         # The engine skips unused chunks and pages, so adjacent frozen parameters cost nothing.
         self.trainable = {name: parameter for name, parameter in self.by_name.items()
                           if parameter.requires_grad}
         self.trainable |= {name: parameter for name, parameter in self.by_name.items()
                            if parameter in optimized and parameter.is_floating_point()}
+        self._weight_places = weight_places(model)
+        self.by_name |= self._weights_in_buffers()
         self.frozen_at_join = FrozenParameters(self.by_name)
         self.never_trained = set(self.frozen_at_join.by_name)
 
@@ -62,6 +66,7 @@ class Parameters:
                 if name not in self.never_trained}
 
     def changed_without_training(self) -> dict[str, torch.Tensor]:
+        self._follow_buffers()
         return {name: parameter for name, parameter in self.frozen_at_join.changed().items()
                 if name in self.never_trained}
 
@@ -75,6 +80,7 @@ class Parameters:
 
     def notice_changes(self) -> None:
         """Records newly unfrozen parameters. Raises Error for changes that are not supported."""
+        self._follow_buffers()
         for name in [name for name in self.never_trained if self.by_name[name].requires_grad]:
             if name not in self.trainable:
                 raise Error(f"the parameter '{name}' was frozen and in no optimizer at join(), but "
@@ -84,6 +90,15 @@ class Parameters:
             raise Error("the optimizer does not have the same parameters as at join(), and a node "
                         "that joins later would miss the change; give it all of them before "
                         "join(), and freeze those that are trained only later")
+
+    def _weights_in_buffers(self) -> dict[str, torch.Tensor]:
+        return {name: buffer for name, module, attribute in self._weight_places
+                if (buffer := getattr(module, attribute, None)) is not None}
+
+    def _follow_buffers(self) -> None:
+        """Unlike a parameter, a buffer is replaced when the model is moved."""
+        for tensors in self.by_name, self.frozen_at_join.by_name:
+            tensors |= self._weights_in_buffers()
 
     def _count_optimized(self) -> int:
         return sum(len(group["params"]) for optimizer in self._optimizers

@@ -16,7 +16,7 @@ import torch
 from .._core import hash_bytes
 from .._runtime.encoding import decode, encode
 from . import _safetensors
-from ._buffers import Buffers, BuffersAtJoin, OutsideBuffers
+from ._buffers import Buffers, BuffersAtJoin, ConstantBuffers
 from ._devices.hashes import combine_hashes, hash_each
 from ._devices.transfers import norms, numbers
 from ._optimizers import Optimizers
@@ -46,7 +46,7 @@ class TrainingState:
         self.parameters = Parameters(model, optimizers)
         self.buffers = Buffers(model)
         self.buffers_at_join = BuffersAtJoin(model)
-        self.outside_buffers = OutsideBuffers(model, objects)
+        self.constant_buffers = ConstantBuffers(model, objects)
         self.optimizers = optimizers
         self._optimizer_states = Optimizers(model, optimizers)
         self._objects = objects

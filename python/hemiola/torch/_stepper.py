@@ -83,7 +83,7 @@ class Stepper:
     def begin_micro_batch(self, batch: object) -> None:
         """Must be called right before the program computes a micro-batch."""
         self.audited_input = hash_of_batch(batch) if self.engine.is_audit else None
-        self._state.outside_buffers.remember()
+        self._state.constant_buffers.remember()
         if self.rows:
             self.rows.begin_micro_batch(batch)
         if self._watched is not None:
@@ -105,7 +105,7 @@ class Stepper:
             self._local_gradients.take(examples if weight < 0 else weight)
             self.engine.contribute([], examples, weight, numbers(values))
             return
-        self._state.outside_buffers.require_unchanged()
+        self._state.constant_buffers.require_unchanged()
         changes, recorded = self._state.buffers.take(micro_batch, micro_batches, values)
         gradients = self._gradients.take()
         self._rounding.observe(gradients)
