@@ -82,6 +82,9 @@ def _encode_array(array: np.ndarray, path: str, tensors: dict[str, Any] | None) 
 
 
 def _encode_tensor(tensor: Any, path: str, tensors: dict[str, Any] | None) -> Any:
+    if hasattr(tensor, "__tensor_flatten__"):  # restoring it would run code of the sender's choice
+        raise Error(f"`{path}` is a {type(tensor).__name__}, which cannot be saved or sent to "
+                    "other nodes; use plain tensors, as the 8-bit optimizers of bitsandbytes do")
     if tensor.is_sparse:
         # The tensor is not coalesced, because that would change the order of later additions.
         return {"sparse": encode([tensor._indices(), tensor._values(), list(tensor.shape),

@@ -55,6 +55,9 @@ def check_model(model: torch.nn.Module) -> None:
         if not is_supported(tensor.device):
             raise Error(f"the tensor '{name}' is on the device '{tensor.device}', but must be on "
                         "the CPU or on a device of torch.accelerator")
+        if tensor.requires_grad and hasattr(tensor, "__tensor_flatten__"):
+            raise Error(f"the parameter '{name}' is a {type(tensor).__name__}, but only plain "
+                        "tensors can be trained; freeze it, and train an adapter such as LoRA")
         if tensor.requires_grad and (tensor.is_complex() or tensor.layout != torch.strided):
             raise Error(f"the parameter '{name}' is complex or sparse, but only real, dense ones "
                         "can be trained; store it as one, for example with torch.view_as_real()")

@@ -53,6 +53,8 @@ def model_file_parts(model: torch.nn.Module) -> list[bytes | np.ndarray]:
         if not isinstance(tensor, torch.Tensor):
             raise Error(f"the model's '{name}' is a {type(tensor).__name__}, but safetensors "
                         "stores only tensors; save the model in your own way inside run.once()")
+        if hasattr(tensor, "__tensor_flatten__"):  # quantised by torchao
+            tensor = tensor.dequantize().cpu()
         tensor = tensor.to_dense()
         identity = (tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride())
         if tensor.numel() and first_names.setdefault(identity, name) != name:

@@ -58,7 +58,15 @@ class TrainingState:
         for scaler in self.scalers:
             # It initializes itself in scale(), which a node without a micro-batch never calls.
             scaler.scale(torch.zeros((), device=next(model.parameters()).device))
-        self._encode_structure({})  # fail early if the state cannot be encoded
+        self._optimizers_with_state: int | None = None
+        self.require_savable()
+
+    def require_savable(self) -> None:
+        """Fails long before a checkpoint. An optimizer has its state only after an update."""
+        count = sum(bool(getattr(optimizer, "state", None)) for optimizer in self.optimizers)
+        if count != self._optimizers_with_state:
+            self._optimizers_with_state = count
+            self._encode_structure({})
 
     def identity(self) -> str:
         """Returns the lines "key = value" that must be equal on all nodes."""

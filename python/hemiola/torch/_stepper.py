@@ -60,6 +60,7 @@ class Stepper:
 
     def begin_micro_batches(self) -> None:
         self._state.parameters.notice_changes()
+        self._state.require_savable()
         self._state.buffers_at_join.require_no_others()
         self._remove_hooks()
         self._before_updates(_refuse_update_in_micro_batch)

@@ -31,6 +31,9 @@ def _times_keys(rows: torch.Tensor) -> torch.Tensor:
 
 
 def _row_products(tensor: torch.Tensor) -> torch.Tensor:
+    if flatten := getattr(tensor, "__tensor_flatten__", None):  # it has no memory of its own
+        return torch.cat([_row_products(getattr(tensor, name)).to(tensor.device)
+                          for name in flatten()[0]])
     flat = tensor.detach().to_dense().contiguous()
     data = flat.as_strided([flat.numel()], [1]).view(torch.uint8)
     if len(data) % 4 or data.storage_offset() % 4:
