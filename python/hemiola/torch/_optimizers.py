@@ -12,6 +12,7 @@ from typing import Any
 import torch
 
 from .._base.errors import error_with_code
+from ._devices.transfers import wait_for
 
 _ADVICE = "resume with the script that wrote it, or start a new run from its saved model"
 
@@ -68,6 +69,7 @@ class Optimizers:
         """
         unread = iter(states)
         for optimizer, own, saved in zip(self._optimizers, self.layout, layout, strict=True):
+            paged = _paged_buffers(optimizer)
             optimizer.state.clear()
             state = next(unread)
             for group, own_group, saved_group in zip(state["param_groups"], own["groups"],
@@ -77,7 +79,10 @@ class Optimizers:
                 if "param_names" in group:  # if the optimizer was given named_parameters()
                     name_of = dict(zip(saved_group["parameters"], group["param_names"]))
                     group["param_names"] = [name_of[name] for name in own_group["parameters"]]
-            _load_optimizer(optimizer, state)
+            if getattr(optimizer, "is_paged", False):
+                _load_paged_optimizer(optimizer, state, paged)
+            else:
+                _load_optimizer(optimizer, state)
 
 
 def require_equal(what: str, saved: list[str], own: list[str]) -> None:
@@ -104,6 +109,30 @@ def _laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
     if tensor.is_sparse or parameter.is_contiguous():
         return tensor.to(parameter.device)
     return torch.empty_like(parameter, dtype=tensor.dtype).copy_(tensor)
+
+
+def _paged_buffers(optimizer: Any) -> dict[tuple[torch.Tensor, str], torch.Tensor]:
+    return {(parameter, key): tensor for parameter, state in optimizer.state.items()
+            if isinstance(state, dict)
+            for key, tensor in state.items() if getattr(tensor, "is_paged", False)}
+
+
+def _load_paged_optimizer(optimizer: Any, saved: dict[str, Any],
+                          paged: dict[tuple[torch.Tensor, str], torch.Tensor]) -> None:
+    """bitsandbytes would move its moments to the GPU. It never frees `paged`, so they are reused."""
+    optimizer.load_state_dict(saved, move_to_device=False)
+    for parameter, state in optimizer.state.items():
+        for key, tensor in state.items():
+            if key in ("state1", "state2"):
+                buffer = paged.get((parameter, key))
+                if buffer is None:
+                    # AdEMAMix keeps two moments in one buffer.
+                    like = parameter.expand(tensor.shape)
+                    buffer = optimizer.get_state_buffer(like, tensor.dtype)
+                    wait_for([parameter.device])  # a kernel fills it
+                state[key] = buffer.copy_(tensor)
+            elif isinstance(tensor, torch.Tensor):
+                state[key] = tensor.to(parameter.device)
 
 
 def _load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
