@@ -123,10 +123,8 @@ def _load(dataset: Any, index: int) -> dict[str, _Field]:
 
 def fingerprints_of_sample(dataset: Any, num_workers: int = 0) -> list[Fingerprint]:
     if num_workers:  # a file that the data set opened here would be shared by all their processes
-        with contextlib.closing(Prefetcher(lambda _: fingerprints_of_sample(dataset), 1)) as child:
+        with contextlib.closing(Prefetcher(lambda _: _fingerprints(dataset), 1)) as child:
             return child.get(0, [])
-    indices = sorted(random.Random(0).sample(range(len(dataset)), min(_EXAMPLES, len(dataset))))
-    loaded, random_fields = {}, set()
     with contextlib.ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         stack.callback(np.random.set_state, np.random.get_state())
@@ -137,12 +135,18 @@ def fingerprints_of_sample(dataset: Any, num_workers: int = 0) -> list[Fingerpri
             for variable in list(variables.values()):
                 for restore in _state_restorers(variable, seen, depth=0):
                     stack.callback(restore)
-        for index in indices:
-            # Training reports an example that cannot be loaded, if it ever needs it.
-            with contextlib.suppress(Exception):
-                first, second = _load(dataset, index), _load(dataset, index)
-                random_fields |= {key for key in first if not first[key].matches(second[key])}
-                loaded[index] = first
+        return _fingerprints(dataset)
+
+
+def _fingerprints(dataset: Any) -> list[Fingerprint]:
+    indices = sorted(random.Random(0).sample(range(len(dataset)), min(_EXAMPLES, len(dataset))))
+    loaded, random_fields = {}, set()
+    for index in indices:
+        # Training reports an example that cannot be loaded, if it ever needs it.
+        with contextlib.suppress(Exception):
+            first, second = _load(dataset, index), _load(dataset, index)
+            random_fields |= {key for key in first if not first[key].matches(second[key])}
+            loaded[index] = first
     return [Fingerprint("example", f"{key}example {index:,}", field.hash, field.values,
                         math.inf if key in random_fields else field.tolerance)
             for index, fields in loaded.items() for key, field in fields.items()]
