@@ -25,6 +25,7 @@ from ._state import TrainingState
 from ._sums import StepSums
 
 _CHECK_REPLICA_EVERY = 32  # local steps
+_MOST_EMPTY_UPDATES = 10  # in a row; a script may skip a few bad batches
 NO_SCALER_IN_LOCAL_STEPS = (
     "mixed precision with float16 (fp16) needs a GradScaler, which cannot be used with an "
     "averaging scheme, because a slow node has no gradients in some steps; use bfloat16 (bf16), "
@@ -57,6 +58,9 @@ class Stepper:
         # A parameter whose version counter reveals a hand-written update inside a micro-batch.
         self._watched: torch.Tensor | None = None
         self._watched_version = 0
+        self._empty_updates = 0  # steps with an update since the last gradient
+        self._is_update_empty = False
+        self._hash_before_update = 0
 
     def begin_micro_batches(self) -> None:
         self._state.parameters.notice_changes()
@@ -124,11 +128,16 @@ class Stepper:
         if self._local_gradients:
             self._local_gradients.assign()
             self._local_gradients = None
-            return
-        first_buffer = len(self._gradients.declarations)
-        with self._sums.results() as result:
-            self._gradients.assign(result)
-            self._state.buffers.apply(lambda number: result(first_buffer + number))
+        else:
+            first_buffer = len(self._gradients.declarations)
+            with self._sums.results() as result:
+                self._gradients.assign(result)
+                self._state.buffers.apply(lambda number: result(first_buffer + number))
+        if self.rows or any(owner.grad is not None for owner in self._gradients.owners):
+            self._empty_updates = 0
+        elif self.engine.totals()[1] > 0:
+            self._is_update_empty = True
+            self._before_updates(self._refuse_lasting_empty_updates)
 
     def refuse_evaluation(self) -> None:
         """Steps count as training, and a checkpoint between them would save swapped weights."""
@@ -140,6 +149,20 @@ class Stepper:
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
         self._remove_hooks()
+
+    def _refuse_lasting_empty_updates(self, *_: object) -> None:
+        """An optimizer may need no gradient, so the weights decide."""
+        if not self._is_update_empty:  # another optimizer has counted this step
+            return
+        self._is_update_empty = False
+        self._empty_updates += 1
+        if self._empty_updates == _MOST_EMPTY_UPDATES - 1:
+            self._hash_before_update = self._state.weights()[0]
+        elif (self._empty_updates == _MOST_EMPTY_UPDATES
+              and self._state.weights()[0] == self._hash_before_update):
+            raise Error(f"the last {_MOST_EMPTY_UPDATES} steps had no gradient, so the model learns "
+                        "nothing; call backward() in each micro-batch, and do not replay it as a "
+                        "CUDA graph, which writes to `.grad` tensors that Hemiola has taken away")
 
     def _refuse_unregistered_scaler(self, *_: object) -> None:
         self._has_checked_scaler = True
