@@ -1,12 +1,14 @@
-"""Training on the stand-in accelerator. It changes PyTorch for good, so only children load it."""
+"""Training with the real torch.cuda on the fake CUDA runtime, which only children load."""
 
 import json
 import os
 import signal
 from pathlib import Path
 
+import numpy as np
 import pytest
 from conftest import wait_until
+from device import fake_cuda
 from jobs import Job
 from torch_faults_test import processes_in_this_folder
 
@@ -15,13 +17,13 @@ PROGRAM = FOLDER / "program.py"
 
 
 @pytest.fixture(autouse=True)
-def stand_in(tmp_path, monkeypatch):
-    """Makes `import torch` load the stand-in, as it loads a vendor's package."""
-    package = tmp_path / "plug_in/stand_in-1.dist-info"
-    package.mkdir(parents=True)
-    (package / "METADATA").write_text("Name: stand_in\nVersion: 1\n")
-    (package / "entry_points.txt").write_text("[torch.backends]\nsim = stand_in:install\n")
-    monkeypatch.setenv("PYTHONPATH", f"{package.parent}:{FOLDER}:{FOLDER.parent}")
+def two_gpus(monkeypatch):
+    if reason := fake_cuda.why_unavailable():
+        pytest.skip(reason)
+    monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+    monkeypatch.setenv("PYTHONPATH", str(FOLDER.parent))
+    for name, value in fake_cuda.environment(devices=2).items() - os.environ.items():
+        monkeypatch.setenv(name, value)
 
 
 def results_of(*arguments, **options):
@@ -35,12 +37,41 @@ def results_of(*arguments, **options):
 
 
 def assert_one_on_each_device(results, expected):
-    assert sorted(result["device"] for result in results) == ["sim:0", "sim:1"]
+    assert sorted(result["gpus"] for result in results) == [[0], [1]]
     assert {result["hash"] for result in results} == {expected["hash"]}
 
 
 def test_in_one_process():
-    assert Job("-m", "pytest", "--basetemp=cases", FOLDER / "cases.py").wait() == 0
+    assert Job("-m", "pytest", "--basetemp=cases", FOLDER / "runtime_cases.py",
+               FOLDER / "cases.py", env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}).wait() == 0
+
+
+@pytest.mark.parametrize("lost, visible, expected", [
+    (None, None, [0, 1, 2]), (None, "2,0", [2, 0]), (None, "1,3,0", [1]), (None, "", []),
+    (1, None, [0, 2]), (1, "1", [2]), (1, "2", []), (0, "GPU-01fa", [1]), (1, "GPU-01fa", [])])
+def test_the_fake_driver_finds_the_gpus_that_are_present_and_visible(lost, visible, expected):
+    if lost is not None:
+        fake_cuda.lose_device(lost)
+    job = Job("-c", """if True:
+        import ctypes, fake_cuda
+        driver, count = ctypes.CDLL("libcuda.so.1"), ctypes.c_int()
+        error = driver.cuInit(0) or driver.cuDeviceGetCount(ctypes.byref(count))
+        print([error, list(map(fake_cuda.physical_device, range(count.value)))])
+        """, env={"FAKE_CUDA_DEVICES": "3"} | ({} if visible is None else
+                                               {"CUDA_VISIBLE_DEVICES": visible}))
+    no_device = 100
+    assert job.wait() == 0 and json.loads(job.output) == [0 if expected else no_device, expected]
+
+
+def test_unlike_fake_gpus_differ_in_their_names_and_last_bits():
+    [[one, other]] = results_of("products", env={"FAKE_CUDA_UNLIKE": "1"})
+    assert all(one[key] != other[key] for key in ("name", "uuid", "product"))
+    np.testing.assert_array_max_ulp(np.float32(one["product"]), np.float32(other["product"]))
+
+
+def test_without_values_the_fake_runtime_counts_the_launches_of_pytorch():
+    assert results_of("launches", env={"FAKE_CUDA_VALUES": "0"}) == [
+        {"launches": 1, "values": [0] * 4}]
 
 
 @pytest.mark.parametrize("compress", ["none", "quantise(8)"])
@@ -65,7 +96,7 @@ def test_the_sum_of_a_node_is_fetched_while_its_program_is_busy():
 
 @pytest.mark.parametrize("nodes, layers", [(None, 4), (2, 4), (2, 40)])
 def test_downloads_and_waits_grow_neither_with_micro_batches_nor_with_layers(nodes, layers):
-    shares = (2, 16) if layers == 4 else (2,)  # the stand-in would need minutes for 16 of 40 layers
+    shares = (2, 16) if layers == 4 else (2,)  # 16 of 40 layers would take minutes
     for node in results_of("costs", layers, *shares, nodes=nodes):
         for step in node:
             print(step)
@@ -73,10 +104,14 @@ def test_downloads_and_waits_grow_neither_with_micro_batches_nor_with_layers(nod
             assert step["waits"] <= 2 * step["micro_batches"] + 10
 
 
-@pytest.mark.parametrize("adapter", ["trainer", "lightning"])
-def test_an_adapter_gives_each_node_its_own_device_and_the_bits_of_a_solo_run(adapter):
-    [alone] = results_of(adapter)
-    assert_one_on_each_device(results_of(adapter, nodes=2), alone)
+@pytest.mark.parametrize("script, dtype", [
+    ("compiled_loop", "float16"), ("accelerate", "float16"), ("lightning", "float16"),
+    ("trainer", "bfloat16"), ("qlora", "bfloat16")])
+def test_in_mixed_precision_each_node_has_its_own_gpu_and_the_bits_of_a_solo_run(script, dtype):
+    [alone] = results_of(script, dtype)
+    assert alone["types"] == [f"torch.{dtype}"]
+    results = results_of(script, dtype, nodes="gpu", options=["cluster.on_loss=end"])
+    assert_one_on_each_device(results, alone)
 
 
 @pytest.mark.parametrize("scheme", ["ssp(3)", "gossip"])
@@ -91,9 +126,10 @@ def test_a_node_for_each_gpu_is_refused_for_other_machines():
     assert job.wait() == 1 and "-n gpu" in job.output
 
 
-@pytest.mark.parametrize("device, measurements", [("cpu", 4), ("sim", 3)])
-def test_the_self_test_passes(device, measurements):
+# With one GPU for two nodes it leaves out DistributedDataParallel, which would need NCCL.
+@pytest.mark.parametrize("visible_gpus, measurements", [("", 4), ("0", 3)], ids=["cpu", "cuda"])
+def test_the_self_test_passes(visible_gpus, measurements):
     job = Job("-m", "hemiola.torch.self_test", "--width=8", "--layers=1", "--tokens=4", "--steps=2",
-              env={"PYTHONPATH": "", "CUDA_VISIBLE_DEVICES": ""} if device == "cpu" else {})
+              env={"CUDA_VISIBLE_DEVICES": visible_gpus})
     assert job.wait() == 0
     assert sum(cell.strip().isdigit() for cell in job.output.split("|")) == measurements

@@ -1,17 +1,21 @@
-"""Tests in a process that has the stand-in device. device_test.py runs them."""
+"""Tests in a process on the fake CUDA runtime. device_test.py runs them."""
 
 import copy
+import gc
 import math
 import random
 
+import fake_cuda
 import hemiola.torch
 import pytest
-import stand_in
 import torch
 from hemiola.torch._devices import device_sum, hashes
 from torch import nn
 
-DEVICE = torch.device("sim:1")
+DEVICE = torch.device("cuda:1")
+counters = fake_cuda.counters()
+torch.use_deterministic_algorithms(True)
+torch.utils.deterministic.fill_uninitialized_memory = False  # it would add a kernel to most others
 
 
 def join(model, optimizer=None, **options):
@@ -64,7 +68,7 @@ def train(model, device, data=None, **options):
     """Returns the trained state of a copy of the model, and the bytes that were downloaded."""
     model = copy.deepcopy(model).to(device)
     data = torch.linspace(-1, 1, 32 * 300).view(32, 300).sin() if data is None else data
-    stand_in.counts.clear()
+    counters.down_pinned = counters.down_pageable = 0
     with join(model, **options) as run:
         for _ in run.epochs(2):
             for step in run.loader(data, 16, 4):
@@ -74,7 +78,7 @@ def train(model, device, data=None, **options):
                     step.record(loss)
                 torch.optim.SGD(model.parameters(), lr=0.1).step()
             run.checkpoint()
-    downloaded = stand_in.counts["bytes_down"]
+    downloaded = counters.down_pinned + counters.down_pageable
     return model.cpu().state_dict(), downloaded
 
 
@@ -85,18 +89,26 @@ def test_statistics_and_masks_end_as_on_the_cpu(compress):
     assert_same(*(train(model, device, compress=compress)[0] for device in (DEVICE, "cpu")))
 
 
+def leave_no_room_for_sums_of(layer, monkeypatch):
+    """What remains suffices for the layer, its gradient and its hash."""
+    gc.collect()
+    torch.cuda.empty_cache()
+    capacity = counters.used[DEVICE.index] + 6 * layer.weight.nbytes
+    monkeypatch.setenv("FAKE_CUDA_MB", str(capacity // 10**6))
+
+
 def test_a_device_that_lacks_memory_gives_a_notice_and_the_same_result(monkeypatch):
-    model = nn.Linear(300, 4)
-    expected, _ = train(model, DEVICE)
-    monkeypatch.setattr(stand_in.behaviour, "free_bytes", 1000)
+    model, data = nn.Linear(300, 10_000), torch.randn(8, 300)
+    expected, _ = train(model, "cpu", data)
+    leave_no_room_for_sums_of(model, monkeypatch)
     with pytest.warns(UserWarning, match="summed on the CPU"):
-        assert_same(train(model, DEVICE)[0], expected)
+        assert_same(train(model, DEVICE, data)[0], expected)
 
 
 @pytest.mark.filterwarnings("error:gradients are summed")
 def test_frozen_weights_are_not_downloaded_and_take_no_room_in_the_sum(monkeypatch):
-    model = nn.Sequential(nn.Linear(300, 300).requires_grad_(False), nn.Linear(300, 1))
-    monkeypatch.setattr(stand_in.behaviour, "free_bytes", model[0].weight.nbytes)
+    model = nn.Sequential(nn.Linear(300, 10_000).requires_grad_(False), nn.Linear(10_000, 1))
+    leave_no_room_for_sums_of(model[0], monkeypatch)
     assert train(model, DEVICE)[1] < model[0].weight.nbytes / 20
 
 
@@ -124,16 +136,3 @@ def test_the_dense_part_of_a_model_with_embeddings_trains_and_resumes_as_on_the_
     expected, _ = train(model, "cpu", ids, scheme=scheme)
     assert_same(train(model, DEVICE, ids, scheme=scheme, folder="run")[0], expected)
     assert_same(train(model, DEVICE, ids, scheme=scheme, folder="run", resume=True)[0], expected)
-
-
-def test_the_stand_in_spoils_a_download_that_does_not_follow_the_last_write():
-    default, other = torch.accelerator.current_stream(), torch.Stream(DEVICE)
-    tensor = torch.ones((), device=DEVICE)
-    torch.accelerator.set_stream(other)
-    racing = tensor.to("cpu", non_blocking=True)
-    other.wait_event(default.record_event())
-    ordered = tensor.to("cpu", non_blocking=True)
-    torch.accelerator.set_stream(default)
-    assert ordered != 1
-    other.synchronize()
-    assert ordered == 1 and racing != 1

@@ -11,16 +11,21 @@ import sys
 import time
 from pathlib import Path
 
+import fake_cuda
 import hemiola.torch
-import stand_in
 import torch
 from jobs import wait_for_join_requests
 from torch import nn
 from torch_program import hash_of, is_first_at, wait_for
 
+counters = fake_cuda.counters()
 
-def result_of(model, device):
-    return {"device": str(device), "hash": hash_of(model.cpu())}
+
+def result_of(model):
+    """`gpus` are the physical ones on which this process has made a context."""
+    assert all(parameter.is_cuda for parameter in model.parameters())
+    return {"gpus": [gpu for gpu, has_context in enumerate(counters.has_context) if has_context],
+            "hash": hash_of(model.cpu())}
 
 
 class Average:
@@ -47,17 +52,13 @@ def with_faults(plan, compress):
     model = nn.ModuleList([text, cnn]).to(device)
     data = torch.utils.data.TensorDataset(torch.randint(16, (64, 3)), torch.randn(64, 1, 6, 6))
     optimizer, average = torch.optim.AdamW(model.parameters(), 0.01), Average(cnn[0].bias)
-
-    def delay():
-        time.sleep(delays.uniform(0, 0.02))
-        if plan == "faults" and step.number >= 7 and is_first_at("device_failed"):
-            raise RuntimeError("the device has fallen off the bus")
-
-    stand_in.behaviour.delay = delay
     run = hemiola.torch.join(model, optimizer, state=[average], compress=compress)
     for _ in run.epochs(4):
         for step in run.loader(data, 16, 4):
+            counters.download_delay_us = delays.randrange(20_000)
             for words, images in step:
+                if plan == "faults" and step.number >= 7 and is_first_at("device_failed"):
+                    counters.download_error = 719
                 loss = text(words.to(device)).sin().mean() + cnn(images.to(device)).cos().mean()
                 (loss * (1e6 if step.number == 6 else 1)).backward()  # that step is repeated
                 step.record(loss)
@@ -68,7 +69,7 @@ def with_faults(plan, compress):
         run.checkpoint()
     model.register_buffer("average", average.value)
     run.finish()
-    return result_of(model, device)
+    return result_of(model)
 
 
 def cause_faults(run, step):
@@ -100,6 +101,7 @@ def straggler():
 
 def costs(layers, *shares):
     """The means of 64 steps, with each of these numbers of micro-batches on each node."""
+    torch.use_deterministic_algorithms(False)
     device = hemiola.torch.device()
     hemiola.torch._devices.device_sum._BUCKET = 4096  # as many buckets as a large model has
     model = nn.Sequential(*(nn.BatchNorm1d(64) if layer % 4 == 1 else nn.Linear(64, 64, bias=False)
@@ -107,19 +109,20 @@ def costs(layers, *shares):
     optimizer = torch.optim.SGD(model.parameters(), 1e-4, foreach=True)
     x = torch.randn(4, 64).to(device)  # so plain PyTorch would never wait
     run = hemiola.torch.join(model, optimizer)
-    results = []
+    results, micro_batches = [], 0
     for count in (int(share) * run.workers for share in shares):
         for step in run.loader(range(65 * count), count, 1):
             if step.index == 1:
-                stand_in.counts.clear()
+                counters.waits = counters.down_pinned = counters.down_pageable = micro_batches = 0
             for _ in step:
                 loss = model(x).sin().mean()
                 loss.backward()
                 step.record(loss, loss)
-                stand_in.counts["micro_batches"] += 1
+                micro_batches += 1
             optimizer.step()
-        results.append({name: total / 64 for name, total in stand_in.counts.items()}
-                       | {"parameters": sum(map(torch.numel, model.parameters()))})
+        results.append({"micro_batches": micro_batches / 64, "waits": counters.waits / 64,
+                        "bytes_down": (counters.down_pinned + counters.down_pageable) / 64,
+                        "parameters": sum(map(torch.numel, model.parameters()))})
     return results
 
 
@@ -134,64 +137,160 @@ def embeddings(scheme):
                     (model(ids) - 3).square().mean().backward()
                 optimizer.step()
         error = (model.eval()(torch.arange(9)) - 3).abs().max().item()
-    return result_of(model, device) | {"error": error}
+    return result_of(model) | {"error": error}
 
 
-def trainer():
-    os.environ["ACCELERATE_TORCH_DEVICE"] = "sim:0"  # as it finds the first GPU
-    import transformers
-    from hemiola.transformers import Trainer
-    model = transformers.GPT2LMHeadModel(transformers.GPT2Config(
-        vocab_size=16, n_positions=4, n_embd=8, n_layer=1, n_head=2, bos_token_id=0,
-        eos_token_id=0))
-    data = [{"input_ids": x, "labels": x} for x in torch.randint(16, (24, 4))]
-    trainer = Trainer(model, transformers.TrainingArguments(
-        "out", max_steps=3, per_device_train_batch_size=2, gradient_accumulation_steps=4,
-        report_to=[], dataloader_pin_memory=False, save_steps=2, eval_strategy="steps",
-        eval_steps=2), train_dataset=data, eval_dataset=data)
-    trainer.train()
-    trainer.run.finish()
-    assert trainer.accelerator.device == model.device
-    return result_of(model, model.device)
+class Watch:
+    """Notes in which types a layer computes, and whether the training changes it."""
+
+    def __init__(self, layer):
+        self._layer, self._initial, self._types = layer, layer.weight.detach().cpu().clone(), set()
+        layer.register_forward_hook(lambda _, __, output: self._types.add(str(output.dtype)))
+
+    def result(self):
+        weight = self._layer.weight.detach().cpu()
+        assert weight.isfinite().all() and not torch.equal(weight, self._initial)
+        return {"types": sorted(self._types)}
 
 
-def lightning():
+def small_model():
+    return nn.Sequential(nn.Linear(3, 4), nn.BatchNorm1d(4), nn.Dropout())
+
+
+def small_loader():
+    """Its worker is forked from a process that uses CUDA."""
+    return torch.utils.data.DataLoader(torch.randn(32, 3), 4, num_workers=1, pin_memory=True)
+
+
+def compiled_loop(dtype):
+    device, model = hemiola.torch.device(), small_model()
+    watch, loss_of = Watch(model[0]), torch.compile(lambda y: y.sin().mean(), backend="aot_eager")
+    optimizer = torch.optim.AdamW(model.to(device).parameters())
+    scaler = torch.amp.GradScaler(init_scale=2.0**21)  # the first steps overflow
+    with hemiola.torch.join(model, optimizer, state=[scaler]) as run:
+        for step in run.loader(torch.randn(160, 3), 16, 4):
+            for x in step:
+                with torch.autocast("cuda", getattr(torch, dtype)):
+                    loss = loss_of(model(x.to(device)))
+                scaler.scale(loss).backward()
+            scaler.step(optimizer)
+            scaler.update()
+    assert scaler.get_scale() < 2.0**21
+    return watch.result() | result_of(model)
+
+
+def accelerate(dtype):
+    from hemiola.accelerate import Accelerator
+    accelerator = Accelerator(mixed_precision={"float16": "fp16", "bfloat16": "bf16"}[dtype],
+                              gradient_accumulation_steps=4, compress="quantise(8)")
+    layers = small_model()
+    watch = Watch(layers[0])
+    model, optimizer, loader = accelerator.prepare(
+        layers, torch.optim.AdamW(layers.parameters(), fused=True), small_loader())
+    for _ in accelerator.epochs(3):
+        for x in loader:
+            accelerator.backward(model(x).sin().mean())
+            optimizer.step()
+            optimizer.zero_grad()
+    return watch.result() | result_of(layers)
+
+
+def lightning(dtype):
     import lightning.pytorch as pl
     from hemiola.lightning import Strategy
-
-    class Accelerator(pl.accelerators.CPUAccelerator):
-        def setup_device(self, device):
-            pass
-
-        @staticmethod
-        def get_parallel_devices(devices):
-            return [torch.device("sim", index) for index in range(devices)]
 
     class Module(pl.LightningModule):
         def __init__(self):
             super().__init__()
-            self.layers = nn.Sequential(nn.Linear(3, 4), nn.BatchNorm1d(4), nn.Dropout())
+            self.layers = small_model()
 
         def training_step(self, x):
-            self.log("loss", loss := self.layers(x).sin().mean())
+            self.log("loss", loss := self.layers(x).float().sin().mean())
             return loss
 
         def validation_step(self, x):
             self.log("mean", self.layers(x).mean())
 
-        def on_train_end(self):
-            self.trained_on = self.layers[0].weight.device
+        def on_train_end(self):  # after this, Lightning moves the model to the CPU
+            self.result = result_of(self)
 
         def configure_optimizers(self):
-            return torch.optim.Adam(self.parameters())
+            return torch.optim.AdamW(self.parameters(), fused=True)
 
-    model, loader = Module(), torch.utils.data.DataLoader(torch.randn(32, 3), 4)
-    pl.Trainer(accelerator=Accelerator(), devices=1, strategy=Strategy(), max_epochs=2,
-               accumulate_grad_batches=4, logger=False).fit(model, loader, loader)
-    return result_of(model, model.trained_on)
+    model, loader = Module(), small_loader()
+    watch = Watch(model.layers[0])
+    pl.Trainer(devices=1, strategy=Strategy(), max_epochs=3, accumulate_grad_batches=4,
+               precision={"float16": "16-mixed", "bfloat16": "bf16-mixed"}[dtype],
+               logger=False).fit(model, loader, loader)
+    return watch.result() | model.result
+
+
+def language_model():
+    import transformers
+    return transformers.LlamaForCausalLM(transformers.LlamaConfig(
+        vocab_size=16, hidden_size=64, intermediate_size=64, num_hidden_layers=1,
+        num_attention_heads=2, attention_dropout=0.1))
+
+
+def train_with_trainer(model, layer, dtype, **options):
+    import transformers
+    from hemiola.transformers import Trainer
+    watch, data = Watch(layer), [{"input_ids": x, "labels": x} for x in torch.randint(16, (24, 4))]
+    trainer = Trainer(model, transformers.TrainingArguments(
+        "out", max_steps=3, per_device_train_batch_size=2, gradient_accumulation_steps=4,
+        bf16=dtype == "bfloat16", fp16=dtype == "float16", report_to=[], save_steps=2,
+        eval_strategy="steps", eval_steps=2, **options), train_dataset=data, eval_dataset=data)
+    trainer.train()
+    trainer.run.finish()
+    assert trainer.accelerator.device == model.device
+    return watch.result() | result_of(model)
+
+
+def trainer(dtype):
+    model = language_model()
+    return train_with_trainer(model, model.lm_head, dtype)
+
+
+def qlora(dtype):
+    """As in the usual scripts, the model is on a GPU before the Trainer exists."""
+    import bitsandbytes
+    import hemiola.transformers  # noqa: F401
+    import peft
+    import transformers
+    fake_cuda.install("bitsandbytes")
+    language_model().save_pretrained(name := f"model.{os.getpid()}")
+    model = transformers.AutoModelForCausalLM.from_pretrained(
+        name, quantization_config=transformers.BitsAndBytesConfig(
+            load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=dtype))
+    layer = model.model.layers[0].self_attn
+    assert isinstance(layer.v_proj, bitsandbytes.nn.Linear4bit)
+    model = peft.prepare_model_for_kbit_training(model)  # this turns on gradient checkpointing
+    # With a rank of 64, an adapter is large enough for an optimizer state of 8 bits.
+    model = peft.get_peft_model(model, peft.LoraConfig(
+        r=64, target_modules=["v_proj"], task_type="CAUSAL_LM"))
+    return train_with_trainer(model, layer.v_proj.lora_B.default, dtype, optim="paged_adamw_8bit")
+
+
+def products():
+    """The name, the UUID and a matrix product of each GPU."""
+    x, results = torch.randn(4, 4), []
+    for index in range(torch.cuda.device_count()):
+        properties, on_gpu = torch.cuda.get_device_properties(index), x.cuda(index)
+        results.append({"name": properties.name, "uuid": str(properties.uuid),
+                        "product": (on_gpu @ on_gpu).tolist()})
+    return results
+
+
+def launches():
+    """Those of an operation on a list, which PyTorch's own code does in one kernel."""
+    tensors = [torch.zeros(4, device="cuda") for _ in range(8)]
+    counters.launches = 0
+    torch._foreach_add_(tensors, 1)
+    return {"launches": counters.launches, "values": tensors[0].tolist()}
 
 
 if __name__ == "__main__":
     torch.manual_seed(0)
+    torch.use_deterministic_algorithms(True)
     result = globals()[sys.argv[1]](*sys.argv[2:])
     Path(f"result.{os.getpid()}").write_text(json.dumps(result))
