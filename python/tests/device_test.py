@@ -2,12 +2,15 @@
 
 import json
 import os
+import secrets
 import signal
+import subprocess
+import sys
 from pathlib import Path
 
 import numpy as np
 import pytest
-from conftest import wait_until
+from conftest import COMMAND, wait_until
 from device import fake_cuda
 from jobs import Job
 from torch_faults_test import processes_in_this_folder
@@ -41,9 +44,17 @@ def assert_one_on_each_device(results, expected):
     assert {result["hash"] for result in results} == {expected["hash"]}
 
 
+def run_cases(selection):
+    assert Job("-m", "pytest", "--basetemp=cases", FOLDER / "runtime_cases.py", FOLDER / "cases.py",
+               "-k", selection, env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}).wait() == 0
+
+
 def test_in_one_process():
-    assert Job("-m", "pytest", "--basetemp=cases", FOLDER / "runtime_cases.py",
-               FOLDER / "cases.py", env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}).wait() == 0
+    run_cases("not torchao and not bitsandbytes")
+
+
+def test_in_one_process_with_other_libraries():
+    run_cases("torchao or bitsandbytes")
 
 
 @pytest.mark.parametrize("lost, visible, expected", [
@@ -89,6 +100,55 @@ def test_a_killed_leader_a_join_a_failed_device_and_a_resume_leave_the_bits_of_a
                                          options=["--resume", "run"]), alone)
 
 
+def test_with_default_sums_two_gpus_agree_with_one_to_within_rounding_and_stage_nothing():
+    [alone], results = results_of("with_default_sums"), results_of("with_default_sums", nodes=2)
+    assert_one_on_each_device(results, results[0])
+    np.testing.assert_allclose(results[0]["changes"], alone["changes"], atol=1e-7, rtol=1e-4)
+    assert all(node["pinned"] < 512 * 512 < node["down"] for node in results)
+
+
+def test_a_node_with_the_other_precision_is_told_what_to_pass():
+    job = Job(PROGRAM, "beside_a_cpu", nodes=2, options=["cluster.on_loss=end"])
+    assert job.wait() == 1 and 'pass precision="float32"' in job.output
+    assert len(results_of("beside_a_cpu", "float32", nodes=2)) == 2
+
+
+SHOW_GPUS = ["sh", "-c", "echo sees=${CUDA_VISIBLE_DEVICES-all}/$LOCAL_RANK"]
+
+
+@pytest.mark.parametrize("options, allowed, expected", [
+    ("-n 2", None, "0/0 1/0"), ("-n 3", "3,1", "1/0 3/0 3/0"), ("-n 1", None, "all/0"),
+    ("-n gpu --gpus-per-node 2", None, "0,1/0 2,3/0"), ("--gpus-per-node=2", "2,0,1", "2,0/0"),
+    ("-n 2", "", "/0 /1"), ("--gpus-per-node 3", "0,1", "")])
+def test_a_node_sees_only_its_own_gpus_among_the_allowed_ones(options, allowed, expected):
+    variables = {"FAKE_CUDA_DEVICES": "4"} | ({} if allowed is None
+                                              else {"CUDA_VISIBLE_DEVICES": allowed})
+    job = subprocess.run([*COMMAND, "run", *options.split(), *SHOW_GPUS], text=True,
+                         env=os.environ | variables, capture_output=True)
+    assert sorted(job.stdout.replace("sees=", "").split()) == expected.split()
+    assert job.returncode == (0 if expected else 1)
+
+
+def test_so_do_the_nodes_of_separate_agents(monkeypatch):
+    monkeypatch.setenv("HEMIOLA_TOKEN", secrets.token_hex())
+    with subprocess.Popen([*COMMAND, "run", "--listen=127.0.0.1:0", "--min-nodes=2", *SHOW_GPUS],
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as launcher:
+        address = next(line for line in launcher.stderr if "hemiola join" in line).split()[3]
+        assert subprocess.run([*COMMAND, "join", address, *SHOW_GPUS]).returncode == 0
+        assert sorted(launcher.stdout.read().split()) == ["sees=0/0", "sees=1/0"]
+
+
+# When the first one vanishes, the second gets its index.
+@pytest.mark.parametrize("gpu", [0, 1])
+def test_the_replacement_of_a_node_whose_gpu_is_gone_fails_and_says_so(gpu):
+    job = Job(PROGRAM, "losing_a_gpu", gpu, nodes=2)
+    job.wait_until(lambda: "is gone" in job.output)
+    Path("enough").touch()
+    assert job.wait() == 0
+    assert [json.loads(path.read_text()) for path in Path().glob("result.*")] == [False]
+
+
 def test_the_sum_of_a_node_is_fetched_while_its_program_is_busy():
     assert results_of("straggler", nodes=2) == [[3.5] * 8] * 2
     assert os.path.islink("stalled")
@@ -100,7 +160,7 @@ def test_downloads_and_waits_grow_neither_with_micro_batches_nor_with_layers(nod
     for node in results_of("costs", layers, *shares, nodes=nodes):
         for step in node:
             print(step)
-            assert step["bytes_down"] <= (9 if nodes else 0.25) * step["parameters"]
+            assert step["bytes_down"] <= (4.5 if nodes else 0.25) * step["parameters"]
             assert step["waits"] <= 2 * step["micro_batches"] + 10
 
 
@@ -126,10 +186,14 @@ def test_a_node_for_each_gpu_is_refused_for_other_machines():
     assert job.wait() == 1 and "-n gpu" in job.output
 
 
-# With one GPU for two nodes it leaves out DistributedDataParallel, which would need NCCL.
-@pytest.mark.parametrize("visible_gpus, measurements", [("", 4), ("0", 3)], ids=["cpu", "cuda"])
-def test_the_self_test_passes(visible_gpus, measurements):
-    job = Job("-m", "hemiola.torch.self_test", "--width=8", "--layers=1", "--tokens=4", "--steps=2",
-              env={"CUDA_VISIBLE_DEVICES": visible_gpus})
-    assert job.wait() == 0
-    assert sum(cell.strip().isdigit() for cell in job.output.split("|")) == measurements
+# With more nodes than GPUs it leaves out DistributedDataParallel, which would need NCCL.
+@pytest.mark.parametrize("variables, nodes, measurements", [
+    ({"CUDA_VISIBLE_DEVICES": ""}, 2, 4), ({"FAKE_CUDA_UNLIKE": "1"}, 3, 3)], ids=["cpu", "cuda"])
+def test_the_self_test_passes(variables, nodes, measurements):
+    report = subprocess.run(
+        [sys.executable, "-m", "hemiola.torch.self_test", f"--nodes={nodes}", "--width=8",
+         "--layers=1", "--tokens=4", "--steps=2", "--backend=aot_eager"],
+        env=os.environ | variables, stdout=subprocess.PIPE, text=True)
+    print(report.stdout)
+    assert report.returncode == 0
+    assert sum(cell.strip().isdigit() for cell in report.stdout.split("|")) == measurements

@@ -1,9 +1,11 @@
 """Tests in a process on the fake CUDA runtime. device_test.py runs them."""
 
+import contextlib
 import copy
 import gc
 import math
 import random
+import warnings
 
 import fake_cuda
 import hemiola.torch
@@ -89,18 +91,17 @@ def test_statistics_and_masks_end_as_on_the_cpu(compress):
     assert_same(*(train(model, device, compress=compress)[0] for device in (DEVICE, "cpu")))
 
 
-def leave_no_room_for_sums_of(layer, monkeypatch):
-    """What remains suffices for the layer, its gradient and its hash."""
+def leave_only(free_bytes, monkeypatch):
     gc.collect()
     torch.cuda.empty_cache()
-    capacity = counters.used[DEVICE.index] + 6 * layer.weight.nbytes
-    monkeypatch.setenv("FAKE_CUDA_MB", str(capacity // 10**6))
+    torch.cuda.reset_peak_memory_stats(DEVICE)
+    monkeypatch.setenv("FAKE_CUDA_MB", str((counters.used[DEVICE.index] + free_bytes) // 10**6))
 
 
 def test_a_device_that_lacks_memory_gives_a_notice_and_the_same_result(monkeypatch):
     model, data = nn.Linear(300, 10_000), torch.randn(8, 300)
     expected, _ = train(model, "cpu", data)
-    leave_no_room_for_sums_of(model, monkeypatch)
+    leave_only(6 * model.weight.nbytes, monkeypatch)  # for the layer, its gradient and its hash
     with pytest.warns(UserWarning, match="summed on the CPU"):
         assert_same(train(model, DEVICE, data)[0], expected)
 
@@ -108,8 +109,192 @@ def test_a_device_that_lacks_memory_gives_a_notice_and_the_same_result(monkeypat
 @pytest.mark.filterwarnings("error:gradients are summed")
 def test_frozen_weights_are_not_downloaded_and_take_no_room_in_the_sum(monkeypatch):
     model = nn.Sequential(nn.Linear(300, 10_000).requires_grad_(False), nn.Linear(10_000, 1))
-    leave_no_room_for_sums_of(model[0], monkeypatch)
+    leave_only(6 * model[0].weight.nbytes, monkeypatch)
     assert train(model, DEVICE)[1] < model[0].weight.nbytes / 20
+
+
+def take_steps(model, optimizer, loss_of, steps=3, **options):
+    """Returns the run's state, and what each step has downloaded."""
+    downloads = []
+    with join(model, optimizer, settings={"checkpoint.every": "none"}, **options) as run:
+        for step in run.loader(range(2 * steps), 2, 1) if steps else ():
+            before = counters.down_pinned + counters.down_pageable
+            for _ in step:
+                loss_of(step).backward()
+            downloads.append(counters.down_pinned + counters.down_pageable - before)
+            optimizer.step()
+        return run._stepper._state, downloads
+
+
+def sum_of_output(model, width):
+    return lambda _: model(torch.ones(width, device=next(model.parameters()).device)).sum()
+
+
+@pytest.mark.filterwarnings("error:gradients are summed")
+def test_an_earlier_peak_of_memory_costs_one_step_on_the_cpu(monkeypatch):
+    model = nn.Linear(1000, 1000).to(DEVICE)
+    leave_only(200_000_000, monkeypatch)
+    torch.empty(190_000_000, dtype=torch.uint8, device=DEVICE)  # PyTorch keeps it in its cache
+    _, downloads = take_steps(model, torch.optim.AdamW(model.parameters()),
+                              sum_of_output(model, 1000))
+    assert [down > model.weight.nbytes for down in downloads] == [True, False, False]
+
+
+def test_an_expert_has_its_room_before_it_is_used():
+    model, allocated = nn.ParameterList(torch.zeros(10**6) for _ in range(2)).to(DEVICE), []
+
+    def loss_of(step):
+        gc.collect()
+        allocated.append(torch.cuda.memory_allocated(DEVICE))
+        return model[len(allocated) == 2].sum()
+
+    take_steps(model, torch.optim.SGD(model.parameters()), loss_of, steps=1)
+    assert allocated[1] - allocated[0] >= 2 * 8 * 10**6
+
+
+@pytest.mark.parametrize("options", [{}, {"precision": "float32"}, {"compress": "quantise(8)"}])
+def test_a_model_on_two_gpus_has_a_sum_on_each(options):
+    def train_on(*devices):
+        torch.manual_seed(0)
+        model = nn.Sequential(*(nn.Linear(512, 512).to(device) for device in devices))
+        model[1].register_forward_pre_hook(lambda _, x: x[0].to(devices[1]))
+        counters.between = 0
+        take_steps(model, torch.optim.SGD(model.parameters()), sum_of_output(model, 512), **options)
+        assert counters.between < model[0].weight.nbytes / 10
+        return model.cpu().state_dict()
+
+    assert_same(train_on("cuda:0", "cuda:1"), train_on("cpu", "cpu"))
+
+
+@pytest.mark.parametrize("registration_error", [0, 2])
+def test_the_gpu_uses_the_engines_memory_as_far_as_it_is_trained(registration_error, monkeypatch):
+    model = nn.Sequential(nn.Linear(300, 3000).requires_grad_(False), nn.Linear(3000, 100))
+    expected, _ = train(model, "cpu", compress="quantise(8)")  # so a lone node downloads too
+    monkeypatch.setattr(counters, "registration_error", registration_error)
+    registered = []
+    model[1].register_forward_hook(lambda *_: registered.append(counters.registered_bytes))
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        assert_same(train(model, DEVICE, compress="quantise(8)")[0], expected)
+    assert any("cannot pin" in str(one.message) for one in caught) == bool(registration_error)
+    trained = model[1].weight.nbytes
+    assert round(max(registered) / trained) == (0 if registration_error else 3)
+    assert counters.registered_bytes == 0
+
+
+@pytest.mark.parametrize("device, is_deterministic, options, precision, has_equal_bits", [
+    ("cpu", False, {}, "fixed64", True), (DEVICE, False, {}, "float32", False),
+    (DEVICE, True, {}, "fixed64", True), (DEVICE, True, {"precision": "float32"}, "float32", False),
+    (DEVICE, False, {"settings": {"sync.compress": "quantise(8)"}}, "fixed64", False)])
+def test_a_job_pays_for_equal_bits_where_it_can_have_them_and_says_so(
+        device, is_deterministic, options, precision, has_equal_bits, request):
+    request.addfinalizer(lambda: torch.use_deterministic_algorithms(True))
+    torch.use_deterministic_algorithms(is_deterministic)
+    events = []
+    train(nn.Linear(300, 4), device, on_event=events.append, **options)
+    [line] = [event["text"] for event in events if "exact steps" in event.get("text", "")]
+    assert precision in line and ("the same bits on" in line) == has_equal_bits
+
+
+def with_buffer(dtype):
+    model = nn.Linear(8, 8)
+    model.register_buffer("qweight", torch.zeros(1 << 20, dtype=dtype))
+    return model.to(DEVICE), torch.optim.SGD(model.parameters())
+
+
+def test_quantised_weights_in_a_buffer_are_neither_copied_nor_saved_until_they_change():
+    model, optimizer = with_buffer(torch.int32)
+    before, allocated, loss_of = torch.cuda.memory_allocated(DEVICE), [], sum_of_output(model, 8)
+    model.register_forward_hook(lambda *_: allocated.append(torch.cuda.memory_allocated(DEVICE)))
+    state, _ = take_steps(model, optimizer, loss_of)
+    assert max(allocated) - before + sum(map(len, state.save())) < model.qweight.nbytes / 10
+    model.qweight = model.qweight + 1
+    other, _ = take_steps(*(pair := with_buffer(torch.int32)), sum_of_output(pair[0], 8))
+    other.load(memoryview(b"".join(state.save())))
+    assert pair[0].qweight.eq(1).all()
+
+
+def test_a_micro_batch_may_change_a_large_buffer_of_counts_but_not_one_of_weights():
+    def counts_in(dtype):
+        model, optimizer = with_buffer(dtype)
+        take_steps(model, optimizer, lambda _: model.bias.sum() + model.qweight.add_(1)[0])
+        return model.qweight.max().item()
+
+    assert counts_in(torch.int64) == 3
+    with pytest.raises(hemiola.Error, match="has changed the buffer 'qweight'"):
+        counts_in(torch.uint8)
+
+
+def test_a_data_set_with_a_generator_of_the_gpu_is_loaded_by_workers():
+    class Data(list):
+        def __init__(self):
+            super().__init__(range(4))
+            self.for_images = torch.Generator(DEVICE)
+
+    with join(nn.Linear(1, 1).to(DEVICE)) as run:
+        assert len(run.loader(Data(), 2, 1, num_workers=1)) == 2
+
+
+@pytest.mark.parametrize("script, is_refused", [
+    ("replays a graph", True), ("skips bad batches", False), ("only calibrates", False),
+    ("needs no gradient", False)])
+def test_lasting_updates_without_any_gradient_are_refused(script, is_refused):
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters())
+    refusal = pytest.raises(hemiola.Error, match="had no gradient")
+    with refusal if is_refused else contextlib.nullcontext(), join(model, optimizer) as run:
+        for step in run.loader(range(30), 1, 1):
+            for _ in step:
+                if step.number == 0 or (script == "skips bad batches" and step.number % 9 == 0):
+                    model(torch.ones(1)).backward()
+            if script == "needs no gradient":
+                model.bias.data += 1
+            if script != "only calibrates":
+                optimizer.step()
+
+
+def test_torchao_may_quantise_frozen_weights_but_not_the_optimizer(tmp_path):
+    import safetensors.torch
+    from torchao.optim import AdamW8bit
+    from torchao.quantization import Int8WeightOnlyConfig, quantize_
+    model = nn.Sequential(nn.Linear(64, 64).requires_grad_(False), nn.Linear(64, 64))
+    plain = copy.deepcopy(model)
+    quantize_(model[0], Int8WeightOnlyConfig())
+    with join(model, torch.optim.SGD(model[1].parameters())) as run:
+        for step in run.loader(torch.ones(4, 64), 2, 1):
+            for x in step:
+                model(x).sum().backward()
+            run.checkpoint()
+        run.save(tmp_path / "model.safetensors")
+    original = plain[0].weight.clone()
+    safetensors.torch.load_model(plain, tmp_path / "model.safetensors")
+    torch.testing.assert_close(plain[0].weight, original, rtol=0, atol=1e-3)
+    with (pytest.raises(hemiola.Error, match="is a OptimState8bit"),
+          torch.compiler.set_stance("force_eager")):
+        take_steps(plain, AdamW8bit(plain[1].parameters()), sum_of_output(plain, 64))
+
+
+@pytest.mark.parametrize("kind", ["PagedAdamW32bit", "PagedAdamW8bit"])
+def test_bitsandbytes_keeps_a_loaded_state_in_paged_memory(kind):
+    import bitsandbytes
+    fake_cuda.install("bitsandbytes")
+
+    def trained(steps):
+        model = nn.Linear(400, 400).to(DEVICE)
+        optimizer = getattr(bitsandbytes.optim, kind)(model.parameters())
+        return take_steps(model, optimizer, sum_of_output(model, 400), steps)[0], optimizer
+
+    def places(optimizer):
+        return [{key: (value.device, hasattr(value, "is_paged"))
+                 for key, value in state.items() if torch.is_tensor(value)}
+                for state in optimizer.state.values()]
+
+    source, expected = trained(2)
+    saved = b"".join(source.save())
+    for steps in 0, 1:  # a new process, and one that is repaired
+        target, optimizer = trained(steps)
+        target.load(memoryview(saved))
+        assert places(optimizer) == places(expected) and b"".join(target.save()) == saved
 
 
 @pytest.mark.parametrize("size", [1, 3, 1 << 16, 400_001])

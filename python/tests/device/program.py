@@ -49,7 +49,8 @@ def with_faults(plan, compress):
                          nn.Linear(8, 16, bias=False))
     text[2].weight = text[0].weight
     cnn = nn.Sequential(nn.Conv2d(1, 4, 3), nn.BatchNorm2d(4), nn.ReLU(), nn.Conv2d(4, 2, 3))
-    model = nn.ModuleList([text, cnn]).to(device)
+    frozen = nn.Linear(512, 512).requires_grad_(False)  # only large sums are pinned, and so late
+    model = nn.ModuleList([text, cnn, frozen]).to(device)
     data = torch.utils.data.TensorDataset(torch.randint(16, (64, 3)), torch.randn(64, 1, 6, 6))
     optimizer, average = torch.optim.AdamW(model.parameters(), 0.01), Average(cnn[0].bias)
     run = hemiola.torch.join(model, optimizer, state=[average], compress=compress)
@@ -81,6 +82,48 @@ def cause_faults(run, step):
         wait_for("checkpoint_saved")
         Path("ready_to_stop").touch()
         signal.pause()
+
+
+def with_default_sums():
+    """Its sums are so large that they are pinned."""
+    torch.use_deterministic_algorithms(False)
+    device = hemiola.torch.device()
+    model = nn.Sequential(nn.Linear(512, 512), nn.Tanh(), nn.Linear(512, 1)).to(device)
+    initial, optimizer = model[2].weight.detach().clone(), torch.optim.SGD(model.parameters(), 0.01)
+    with hemiola.torch.join(model, optimizer) as run:
+        for step in run.loader(torch.randn(20 * 8, 512), 8, 1):
+            counters.download_delay_us = random.randrange(5_000)
+            for x in step:
+                (model(x.to(device)) - 1).square().mean().backward()
+                time.sleep(0.005)  # so both nodes get some
+            optimizer.step()
+    return result_of(model) | {"changes": (model[2].weight - initial.cpu()).tolist(),
+                               "pinned": counters.pinned_bytes, "down": counters.down_pinned}
+
+
+def beside_a_cpu(*precision):
+    torch.use_deterministic_algorithms(False)
+    model = nn.Linear(1, 1).to("cuda" if os.environ["HEMIOLA_NODE"] == "0" else "cpu")
+    options = {"precision": precision[0]} if precision and not model.weight.is_cuda else {}
+    with hemiola.torch.join(model, torch.optim.SGD(model.parameters()), **options) as run:
+        run.barrier()
+
+
+def losing_a_gpu(gpu):
+    """The script takes what it finds, and trains until the test has seen enough."""
+    device = torch.device("cuda" if torch.cuda.is_available() else "cpu")
+    model, is_replacement = nn.Linear(1, 1).to(device), os.environ["HEMIOLA_RESTARTS"] != "0"
+    with hemiola.torch.join(model, torch.optim.SGD(model.parameters())) as run:
+        for step in run.loader(range(2), 2, 1, steps=10**6):
+            if step.number == 2 and os.environ["HEMIOLA_NODE"] == gpu and not is_replacement:
+                fake_cuda.lose_device(gpu)
+                os.kill(os.getpid(), signal.SIGKILL)
+            for _ in step:
+                model.bias.sum().backward()
+            time.sleep(0.1)
+            if run.sum(Path("enough").exists()):
+                break
+    return is_replacement
 
 
 def straggler():
