@@ -66,6 +66,15 @@ TEST(AverageMerge, Frequent_rows_are_merged_often_and_rare_rows_only_at_the_end_
   EXPECT_EQ(seen, (std::vector<float>{4 * 14, 4 * 8 + 6, 14}));
 }
 
+TEST(AverageMerge, A_node_that_ends_early_keeps_its_share_in_a_rarely_merged_row) {
+  Trial trial = merge_trial(2, 1, [](uint32_t) { return 0; });
+  trial.options.merge.rule = MergePlan::Rule::mean;
+  trial.steps_of = [](WorkerId w) { return w.value == 0 ? 5 : 15; };
+  const Result result = run(trial);
+  ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
+  EXPECT_EQ(result.values[0][0] / kAdded, 0.25 * 5 + 0.75 * 15);
+}
+
 TEST(AverageMerge, The_default_plan_averages_the_values_and_state_of_several_tables) {
   Trial trial = merge_trial(2, 32, [](uint32_t) { return 0; });
   trial.tables = {{"a", 16, 1, 0, {}}, {"b", 8, 2, 1, {}}};

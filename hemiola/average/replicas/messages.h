@@ -77,7 +77,8 @@ enum Lane : uint32_t {
 
 // Kind::chunk_part carries a node's contribution to the chunk's owner (schemes/reduction.h), and
 // has no floats if its weight is 0. Kind::chunk_mean carries the mean back to all nodes. Under
-// `merge`, the `weight` of chunk_mean is instead the correction of the mean prediction.
+// `merge`, a part's weights follow its rows instead, and the `weight` of chunk_mean is the
+// correction of the mean prediction.
 struct ChunkHead {
   uint32_t lane = 0;
   uint32_t round = 0;  // numbers the successive all-reduces of a lane

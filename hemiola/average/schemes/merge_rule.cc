@@ -110,14 +110,19 @@ void MergeRule::for_each_with_adagrad_weight(size_t row, const float* changes, F
     f(sum[i], at + i, std::sqrt(epsilon + squares[i] + std::abs(added_squares[i])));
 }
 
-void MergeRule::add(std::span<const float> changes, float share) {
+void MergeRule::add(std::span<const float> changes, RowShares shares) {
   const VecKernels& kernels = vec();
-  const bool takes_mean = plan_.rule == MergePlan::Rule::mean;
-  if (!weights_by_adagrad_)
-    kernels.axpy(sum_.data(), takes_mean ? share : 1, changes.data(), changes.size());
+  if (plan_.rule == MergePlan::Rule::mean) {
+    for (size_t k = 0, end = 0; k < rows_; k = end) {
+      while (end < rows_ && shares.list_of_row[end] == shares.list_of_row[k]) ++end;
+      kernels.axpy(&sum_[k * width_], shares[k], &changes[k * width_], (end - k) * width_);
+    }
+    return;
+  }
+  if (!weights_by_adagrad_) kernels.add(sum_.data(), changes.data(), changes.size());
   if (plan_.rule == MergePlan::Rule::adagrad) {
     for (size_t k = 0; k < shares_.size(); ++k) {
-      all_shares_[k] += shares_[k] = changes[k * width_] != 0 ? share : 0;
+      all_shares_[k] += shares_[k] = changes[k * width_] != 0 ? shares[k] : 0;
     }
     compute_step_ratios(changes.data(), shares_);
     for (size_t k = 0; k < rows_; ++k) row_statistic_[k] += step_ratios_[k] / (1 + step_ratios_[k]);
@@ -127,7 +132,7 @@ void MergeRule::add(std::span<const float> changes, float share) {
           k, changes.data(), [&](float& sum, size_t at, float root) { sum += changes[at] * root; });
       kernels.add(&sum_[k * width_ + values_], &changes[k * width_ + values_], values_);
     }
-  } else if (!takes_mean) {
+  } else {
     for (size_t k = 0; k < rows_; ++k) {
       const float* row = &changes[k * width_];
       row_statistic_[k] = std::max(row_statistic_[k], kernels.dot(row, row, values_));

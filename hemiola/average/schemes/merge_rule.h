@@ -26,6 +26,14 @@ namespace hemiola {
 // that they lack, or if it has a curvature that MergeRule::begin() does not allow.
 void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
 
+// A node's fraction of all nodes' examples since each row was last merged.
+struct RowShares {
+  std::span<const float> of_list;
+  std::span<const uint32_t> list_of_row;  // indices in `of_list`
+
+  float operator[](size_t row) const { return of_list[list_of_row[row]]; }
+};
+
 // Call begin(), then add() for each node, and then end(). All spans hold the same rows of one
 // table, with their optimiser state and without padding.
 class MergeRule {
@@ -38,9 +46,8 @@ class MergeRule {
   // rows with one AdaGrad sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
-  // Adds one node's changes. `share` is its fraction of all nodes' examples.
-  void add(std::span<const float> changes, float share);
-  std::span<const float> end();  // returns the combined change
+  void add(std::span<const float> changes, RowShares shares);  // one node's
+  std::span<const float> end();                                // returns the combined change
 
  private:
   // Computes c for each row into step_ratios_. `shares` is shares_ or all_shares_.
@@ -53,7 +60,7 @@ class MergeRule {
   // A row has width_ floats: values_ parameters, and then the optimiser's state.
   size_t rows_ = 0, width_ = 0, values_ = 0;
   std::span<const float> before_, curvature_;
-  // Used only with a curvature, by row. shares_ is the `share` of the node that is being added, or
+  // Used only with a curvature, by row. shares_ is the share of the node that is being added, or
   // 0 if that node has not changed the row. all_shares_ is its sum over the nodes so far.
   std::vector<float> shares_, all_shares_;
   std::vector<float> sum_;  // of the changes so far

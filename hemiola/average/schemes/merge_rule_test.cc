@@ -10,14 +10,19 @@ namespace {
 using TwoFloats = std::vector<float>;
 const MergePlan kByAdaGrad{MergePlan::Rule::adagrad, 0.1F}, kShortSum{MergePlan::Rule::short_sum};
 
+// Adds the changes of a node that has the same share in all rows.
+void add(MergeRule& rule, std::span<const float> changes, float share) {
+  rule.add(changes, {{&share, 1}, std::vector<uint32_t>(changes.size())});
+}
+
 // Merges the changes that two nodes have made to a row of zeros. Under adagrad the row consists of
 // one value and its sum of squared gradients.
 TwoFloats merged(const MergePlan& plan, const TwoFloats& first, const TwoFloats& second) {
   const TwoFloats before = {0, 0};
   MergeRule rule(plan);
   rule.begin({"rows", 1, 2, plan.rule == MergePlan::Rule::adagrad ? 1U : 2U, {}}, before);
-  rule.add(first, 0.75F);
-  rule.add(second, 0.25F);
+  add(rule, first, 0.75F);
+  add(rule, second, 0.25F);
   const auto change = rule.end();
   return {change.begin(), change.end()};
 }
@@ -44,8 +49,8 @@ TEST(MergeRule, A_given_curvature_is_used_even_if_the_gradients_are_small) {
   for (const TwoFloats* second : {&change, &none}) {
     MergeRule rule(kByAdaGrad);
     rule.begin({"rows", 1, 2, 1, {}}, before, curvature);
-    rule.add(change, 0.5F);
-    rule.add(*second, 0.5F);
+    add(rule, change, 0.5F);
+    add(rule, *second, 0.5F);
     EXPECT_NEAR(rule.end()[0], 1, 0.01);
   }
 }
@@ -55,8 +60,8 @@ TEST(MergeRule, A_given_curvature_applies_to_all_values_of_a_row_with_one_sum) {
   const MergePlan plan{MergePlan::Rule::adagrad, 0.1F, 1};
   MergeRule rule(plan);
   rule.begin({"rows", 2, 3, 2, {}}, before, curvature);
-  rule.add(changes, 0.5F);
-  rule.add(changes, 0.5F);
+  add(rule, changes, 0.5F);
+  add(rule, changes, 0.5F);
   const auto change = rule.end();
   EXPECT_NEAR(change[1], 4, 0.01);
   EXPECT_NEAR(change[4], 2, 0.01);
@@ -71,8 +76,8 @@ TEST(MergeRule, In_a_vector_the_step_of_a_tiny_gradient_does_not_undo_that_of_a_
   const std::vector<float> before(4), large = {1, 0, 1, 0}, tiny = {-1, 1, 1e-6F, 1e-6F};
   MergeRule rule(kByAdaGrad);
   rule.begin({"rows", 1, 4, 2, {}}, before);
-  rule.add(large, 0.5F);
-  rule.add(tiny, 0.5F);
+  add(rule, large, 0.5F);
+  add(rule, tiny, 0.5F);
   const auto change = rule.end();
   EXPECT_NEAR(change[0], 1, 0.01);
   EXPECT_NEAR(change[1], 1, 0.01) << "a value that only one node has changed gets the full change";

@@ -19,15 +19,13 @@ constexpr size_t kSliceFloats = 2 << 10;
 constexpr uint32_t kChunksInFlight = 2;  // to each node
 constexpr size_t kBf16Bytes = 2;
 // Added to each node's number of examples, so that all have equal weights if none has trained.
-constexpr double kMinWeight = 1e-6;
+constexpr float kMinWeight = 1e-6F;
 
 const CodecKernels& bf16_kernels() { return kernels_for<CodecKernels>(); }
 
 const unsigned char* bytes_at(const Bytes& body, size_t at) {
   return reinterpret_cast<const unsigned char*>(body.data() + at);
 }
-
-double examples_of(const Bytes& part) { return Reader(part).get<ChunkHead>().weight; }
 
 }  // namespace
 
@@ -84,7 +82,9 @@ void Merging::plan_round() {
     const bool merged = round_ == kFinalRound || l <= round_ % kLists;
     lists_[l].since = std::min(
         1.0F, (merged ? 0 : lists_[l].since) + static_cast<float>(growth * nominal_interval));
+    lists_[l].earlier_examples = merged ? 0 : lists_[l].earlier_examples + examples_since_round_;
   }
+  examples_since_round_ = 0;
   // A round shortly before the one that ends the pass would be wasted.
   if (std::abs(1 - pass_fraction_) < growth * nominal_interval / 4) quota_ *= 2;
   const uint32_t number = round_ / kLists + 1;
@@ -123,9 +123,14 @@ std::vector<Merging::Slice> Merging::slices(const ChunkHead& head) const {
   return slices;
 }
 
-size_t Merging::bytes_of(const ChunkHead& head) const {
+size_t Merging::end_of_rows(const ChunkHead& head) const {
   const auto all = slices(head);
   return all.empty() ? sizeof head : all.back().at + all.back().floats() * kBf16Bytes;
+}
+
+// A part ends with a float for each list: the sender's examples since that list was last merged.
+size_t Merging::bytes_of(Kind kind, const ChunkHead& head) const {
+  return end_of_rows(head) + (kind == Kind::chunk_part ? lists_.size() * sizeof(float) : 0);
 }
 
 BasedRows Merging::rows_of(const Slice& slice) const {
@@ -183,23 +188,29 @@ void Merging::begin_round(Outbox& out) {
 }
 
 template <class F>
-Bytes Merging::message_of(const ChunkHead& head, F&& write_slice) {
-  MutableBytes body(bytes_of(head));
+MutableBytes Merging::message_of(Kind kind, const ChunkHead& head, F&& write_slice) {
+  MutableBytes body(bytes_of(kind, head));
   for (const Slice& slice : slices(head)) {
     write_slice(slice, reinterpret_cast<unsigned char*>(body.data() + slice.at));
   }
   std::memcpy(body.data(), &head, sizeof head);
-  return std::move(body).freeze();
+  return body;
 }
 
 void Merging::send_part(uint32_t chunk, Outbox& out) {
-  const ChunkHead head{.round = round_,
-                       .chunk = chunk,
-                       .weight = static_cast<double>(examples_since_round_) + kMinWeight};
-  Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
-    bf16_kernels().changes_to_bf16(rows_of(slice), to);
-  });
-  require_finite_bf16(body.span().subspan(sizeof head));
+  const ChunkHead head{.round = round_, .chunk = chunk};
+  MutableBytes part =
+      message_of(Kind::chunk_part, head, [&](const Slice& slice, unsigned char* to) {
+        bf16_kernels().changes_to_bf16(rows_of(slice), to);
+      });
+  const size_t rows_end = end_of_rows(head);
+  for (size_t l = 0; l < lists_.size(); ++l) {
+    const float examples =
+        static_cast<float>(lists_[l].earlier_examples + examples_since_round_) + kMinWeight;
+    std::memcpy(part.data() + rows_end + l * sizeof examples, &examples, sizeof examples);
+  }
+  Bytes body = std::move(part).freeze();
+  require_finite_bf16(body.span().first(rows_end).subspan(sizeof head));
   const NodeId to{chunk % replica_group_.place().nodes};
   if (to == replica_group_.place().self) return take_part(to, head, std::move(body), out);
   out.send(to, Kind::chunk_part, std::move(body));
@@ -213,35 +224,43 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   const bool is_mean = message.kind == Kind::chunk_mean && merger == message.from &&
                        open_chunks_ > 0 && head.round == round_;
   if (!reader.ok() || !(is_part || is_mean) || head.chunk >= list(head.round).chunks ||
-      message.body.size() != bytes_of(head)) {
+      message.body.size() != bytes_of(message.kind, head)) {
     refuse("an unexpected or malformed chunk of a merge");
   }
   is_part ? take_part(message.from, head, message.body, out) : take_mean(head, message.body, out);
   try_round(out);
 }
 
-// For a row of the first table, as a fraction of a pass.
-float Merging::since_last_merge(size_t key) const {
+// Returns the index of the first list that has the row, with which the row was last merged.
+uint32_t Merging::first_list_of(TableId table, size_t key) const {
   const auto& times = replica_group_.options().merge.times;
-  const bool in_every_round = times.empty() || times[0].empty();
-  auto first = lists_.begin();
-  while (!in_every_round && times[0][key] < first->times) ++first;
-  return first->since;
+  const bool in_every_round = times.empty() || times[table.value].empty();
+  uint32_t first = 0;
+  while (!in_every_round && times[table.value][key] < lists_[first].times) ++first;
+  return first;
 }
 
-// The curvature of the loss over the examples since each row was last merged.
-std::span<const float> Merging::curvature_of(const Slice& slice) {
+// Finds the first list of each row, and the slice's part of the plan's curvature and mean example.
+void Merging::look_up_plan(const Slice& slice) {
   const MergePlan& plan = replica_group_.options().merge;
-  curvature_.resize(plan.curvature.empty() || slice.table.value != 0 ? 0 : slice.rows);
+  const bool is_first_table = slice.table.value == 0;
+  first_lists_.resize(slice.rows);
+  for (size_t k = 0; k < slice.rows; ++k)
+    first_lists_[k] = first_list_of(slice.table, slice.key(k));
+  curvature_.resize(is_first_table && !plan.curvature.empty() ? slice.rows : 0);
   for (size_t k = 0; k < curvature_.size(); ++k) {
-    curvature_[k] = since_last_merge(slice.key(k)) * plan.curvature[slice.key(k)];
+    curvature_[k] = lists_[first_lists_[k]].since * plan.curvature[slice.key(k)];
   }
-  return curvature_;
+  mean_terms_.clear();
+  for (size_t k = 0; k < slice.rows && is_first_table && !plan.mean_example.empty(); ++k) {
+    const float x = plan.mean_example[slice.key(k)];
+    if (x != 0) mean_terms_.push_back({static_cast<uint32_t>(k * slice.width), first_lists_[k], x});
+  }
 }
 
 // Returns the combined change of a slice. Adds to `prediction_correction` the change in the mean
 // prediction on an average node, minus the change that the combined rows cause.
-const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
+const float* Merging::merge(const Slice& slice, const std::map<NodeId, Part>& parts,
                             double& prediction_correction) {
   const BasedRows rows = rows_of(slice);
   const size_t floats = slice.floats();
@@ -255,41 +274,40 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
     }
     before = before_;
   }
-  const std::vector<float>& example = replica_group_.options().merge.mean_example;
-  example_.assign(example.empty() || slice.table.value != 0 ? 0 : floats, 0);
-  for (size_t k = 0; k < slice.rows && !example_.empty(); ++k) {
-    example_[k * slice.width] = example[slice.key(k)];
-  }
-  const auto mean_prediction_change = [&](const float* changes) {
-    return vec().dot(example_.data(), changes, example_.size());
-  };
-
-  double examples = 0;
-  for (const auto& [node, part] : parts) examples += examples_of(part);
-  rule_.begin(replica_group_.layout().tables()[slice.table.value], before, curvature_of(slice));
+  look_up_plan(slice);
+  rule_.begin(replica_group_.layout().tables()[slice.table.value], before, curvature_);
   changes_.resize(floats);
   for (const auto& [node, part] : parts) {
-    bf16_kernels().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
-    const double share = examples_of(part) / examples;
-    rule_.add(changes_, static_cast<float>(share));
-    prediction_correction += share * mean_prediction_change(changes_.data());
+    bf16_kernels().from_bf16(bytes_at(part.body, slice.at), floats, {changes_.data()});
+    rule_.add(changes_, {part.shares, first_lists_});
+    float shift = 0;
+    for (const auto& [at, list, x] : mean_terms_) shift += part.shares[list] * x * changes_[at];
+    prediction_correction += shift;
   }
   const float* merged = rule_.end().data();
-  prediction_correction -= mean_prediction_change(merged);
+  for (const MeanTerm& term : mean_terms_) prediction_correction -= term.x * merged[term.at];
   return merged;
 }
 
 void Merging::take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out) {
   const Place& place = replica_group_.place();
   auto& parts = parts_[{head.round, head.chunk}];
-  parts[from] = std::move(body);
+  std::vector<float> examples(lists_.size());
+  std::memcpy(examples.data(), body.data() + end_of_rows(head), examples.size() * sizeof(float));
+  parts[from] = {std::move(body), std::move(examples)};
   if (parts.size() < place.nodes) return;
+  for (size_t l = 0; l < lists_.size(); ++l) {
+    float all_examples = 0;
+    for (const auto& [node, part] : parts) all_examples += part.shares[l];
+    for (auto& [node, part] : parts) part.shares[l] /= all_examples;
+  }
   // The answer's `weight` carries the correction of the mean prediction. merge() accumulates it
   // before message_of() writes the header.
   ChunkHead answer{.round = head.round, .chunk = head.chunk};
-  const Bytes combined = message_of(answer, [&](const Slice& slice, unsigned char* to) {
+  const auto write_merged = [&](const Slice& slice, unsigned char* to) {
     bf16_kernels().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
-  });
+  };
+  const Bytes combined = message_of(Kind::chunk_mean, answer, write_merged).freeze();
   parts_.erase({head.round, head.chunk});
   for (uint32_t i = 1; i < place.nodes; ++i) {
     out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::chunk_mean, combined);
@@ -314,7 +332,8 @@ void Merging::shift_mean_prediction(double shift) {
       const double squares = plan.rule == MergePlan::Rule::adagrad
                                  ? plan.first_squares + all.base[at + sum_column]
                                  : 1;
-      if (squares > 0) f(at, x, since_last_merge(key) * x / std::sqrt(squares));
+      const float since = lists_[first_list_of(TableId{0}, key)].since;
+      if (squares > 0) f(at, x, since * x / std::sqrt(squares));
     }
   };
   double shift_of_steps = 0;
@@ -340,7 +359,6 @@ void Merging::take_mean(const ChunkHead& head, const Bytes& body, Outbox& out) {
         std::accumulate(prediction_corrections_.begin(), prediction_corrections_.end(), 0.0));
   }
   if (round_ == kFinalRound) ++passes_, pass_fraction_ = 0;
-  examples_since_round_ = 0;
   plan_round();
   for (const WorkerId w : std::exchange(waiting_workers_, {})) release(w, out);
 }

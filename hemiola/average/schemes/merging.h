@@ -8,7 +8,9 @@
 //
 // Each node sends its changes of a chunk, as bfloat16, to the chunk's owner and gets the combined
 // change back (merge_rule.h). It adds that to ReplicaSet::mean(), which stays bitwise equal on all
-// nodes, and continues from there.
+// nodes, and continues from there. A node's share in a row is that of the examples since the row
+// was last merged, because a node that has been idle since the last round still brings its earlier
+// changes of rarer rows.
 //
 // AdaGrad's steps shrink with the square root of time, so with AdaGrad and MergePlan::times the
 // interval between rounds grows likewise, up to a limit.
@@ -68,6 +70,7 @@ class Merging final : public Strategy {
     float times = 0;  // holds the rows whose MergePlan::times is at least this
     // The fraction of a pass between the last merge of its rows and the next round.
     float since = 0;
+    uint64_t earlier_examples = 0;  // on this node, between that merge and the last round
   };
   // Some rows of one table within a chunk, few enough to fit in the processor's cache.
   struct Slice {
@@ -79,11 +82,22 @@ class Merging final : public Strategy {
     size_t key(size_t k) const { return keys ? keys[k] : first + k; }
     size_t floats() const { return rows * width; }
   };
+  // A node's changes of a chunk.
+  struct Part {
+    Bytes body;
+    std::vector<float> shares;  // of each list. Until all parts are there, numbers of examples.
+  };
+  // A value of a slice that contributes to the mean prediction.
+  struct MeanTerm {
+    uint32_t at, list;
+    float x;
+  };
 
   List list_of(float times) const;
   const List& list(uint32_t round) const;
   std::vector<Slice> slices(const ChunkHead& head) const;
-  size_t bytes_of(const ChunkHead& head) const;
+  size_t end_of_rows(const ChunkHead& head) const;  // in a message, in bytes
+  size_t bytes_of(Kind kind, const ChunkHead& head) const;
   BasedRows rows_of(const Slice& slice) const;  // the slice's rows in the replica and in the mean
 
   // If another node has begun the round, its changes to this node's first chunk have arrived.
@@ -96,12 +110,12 @@ class Merging final : public Strategy {
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   template <class F>
-  Bytes message_of(const ChunkHead& head, F&& write_slice);
+  MutableBytes message_of(Kind kind, const ChunkHead& head, F&& write_slice);
   void send_part(uint32_t chunk, Outbox& out);
-  float since_last_merge(size_t key) const;
-  std::span<const float> curvature_of(const Slice& slice);
+  uint32_t first_list_of(TableId table, size_t key) const;
+  void look_up_plan(const Slice& slice);
   // The result is valid until the next call.
-  const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
+  const float* merge(const Slice& slice, const std::map<NodeId, Part>& parts,
                      double& prediction_correction);
   void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
   void shift_mean_prediction(double shift);
@@ -123,11 +137,13 @@ class Merging final : public Strategy {
   double pass_fraction_ = 0;           // when the round is expected, as a fraction of the pass
   std::vector<WorkerId> waiting_workers_;
   // The changes received, by round and chunk, and then by node.
-  std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
+  std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Part>> parts_;
   // Corrections of the mean prediction, by chunk so that all nodes add them in the same order.
   std::vector<double> prediction_corrections_;
   // Scratch space for one slice.
-  std::vector<float> before_, changes_, example_, curvature_;
+  std::vector<float> before_, changes_, curvature_;
+  std::vector<uint32_t> first_lists_;
+  std::vector<MeanTerm> mean_terms_;
 };
 
 }  // namespace hemiola
