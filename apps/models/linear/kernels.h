@@ -12,6 +12,7 @@ struct LinearStep {
   float rate = 0;
   float l1 = 0;
   float l2 = 0;
+  bool implicit = false;  // see simd.cc; only for the squared loss with AdaGrad
 };
 
 // One sparse example with n distinct features. `value` is null if all values are 1. `penalty` has a

@@ -59,10 +59,11 @@ class LinearKernelsTest : public test::SimdTest {};
 
 TEST_P(LinearKernelsTest, A_step_agrees_with_the_plain_reference_kernel) {
   for (size_t n = 0; n < 70; ++n) {
-    for (const int variant : {0, 1, 2, 3, 4, 5, 6, 7}) {
+    for (const int variant : {0, 1, 2, 3, 4, 5, 6, 7, 9, 11, 13, 15}) {
       SCOPED_TRACE(testing::Message() << n << " entries, variant " << variant);
       LinearStep step{(variant & 1) != 0, 0.3f};
       if (variant & 2) step.l1 = 0.2f, step.l2 = 0.1f;
+      step.implicit = variant & 8;
       LinearKernelState got(n, step), want(n, step), via_pointers(n, step);
       const bool ones = variant & 4;
       EXPECT_NEAR(got.run(kernels_for<LinearKernels>(GetParam()), ones, false, 0.7f),
@@ -92,6 +93,18 @@ TEST_P(LinearKernelsTest, A_step_goes_down_the_gradient_that_finite_differences_
     const size_t row = i < 5 ? state.index[i] : LinearKernelState::kRows - 1;
     const double gradient = (loss(i, 1e-5) - loss(i, -1e-5)) / 2e-5;
     EXPECT_NEAR((state.rows[2 * row] - before[2 * row]) / -1e-3, gradient, 1e-3);
+  }
+}
+
+TEST_P(LinearKernelsTest, An_implicit_step_shrinks_the_error_of_an_example_of_any_length) {
+  for (size_t n = 0; n < 70; ++n) {
+    LinearKernelState state(n, {.adagrad = true, .rate = 0.5f, .implicit = true});
+    const auto step = [&](float error) {
+      return state.run(kernels_for<LinearKernels>(GetParam()), false, false, error);
+    };
+    const float label = step(1) - 1, error = step(0) - label;
+    EXPECT_GT(error, 0) << n;
+    EXPECT_LT(error, 1) << n;
   }
 }
 

@@ -217,7 +217,8 @@ LinearStep LinearTask::step_for(const Work& work) const {
   const bool adagrad = options_.optimizer == Optimizer::adagrad;
   const float rate =
       options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / blocks_.count());
-  return {adagrad, adagrad ? rate * data_.unit : rate, options_.l1, options_.l2};
+  return {adagrad, adagrad ? rate * data_.unit : rate, options_.l1, options_.l2,
+          adagrad && options_.loss == LinearLoss::squared};
 }
 
 LossSum LinearTask::train(const Work& work, Parameters& params) const {

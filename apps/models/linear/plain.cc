@@ -24,10 +24,16 @@ float read_and_score(const LinearExample& example, const RowPlaces& rows, const 
 }
 
 void compute_update(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
+  float h = 0;
+  for (size_t i = 0; step.implicit && i <= n; ++i) {
+    const float g = slope * e.x[i];
+    h += step.rate * e.x[i] / std::sqrt(e.squares[i] + g * g) * e.x[i];
+  }
+  const float example_rate = step.rate / (1 + h);
   for (size_t i = 0; i <= n; ++i) {
     const float g = slope * e.x[i];
     e.new_squares[i] = e.squares[i] + g * g;
-    const float rate = step.adagrad ? step.rate / std::sqrt(e.new_squares[i]) : step.rate;
+    const float rate = step.adagrad ? example_rate / std::sqrt(e.new_squares[i]) : example_rate;
     const float w = e.weight[i] - rate * g;
     const float threshold = rate * e.penalty[i] * step.l1;
     const float shrunk = std::abs(w) <= threshold ? 0 : w > 0 ? w - threshold : w + threshold;

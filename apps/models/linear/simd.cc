@@ -8,6 +8,11 @@
 //
 // and with AdaGrad r = rate / sqrt(sum of g^2). So the L1 penalty makes weights exactly 0, and no
 // L2 penalty, however large, makes a weight overshoot.
+//
+// The step changes the example's own score by -h times the slope, where h is the sum of r x^2 over
+// its entries. Under the squared loss the slope is the error, so a long example, with h > 2, would
+// end with a larger error than it had. An *implicit* step divides r by 1 + h, which is the exact
+// minimum if the loss is not linearised. It leaves 1 / (1 + h) of the error, whatever the length.
 #include "hemiola/unstable/kernels/vec_pack.h"
 #include "models/linear/kernels.h"
 
@@ -140,11 +145,24 @@ HEMIOLA_INLINE Value soft_threshold(Value w, Value threshold) {
   return keeps_sign ? smaller : Value{};
 }
 
+// Returns h (see the top of this file) under AdaGrad.
+HEMIOLA_INLINE float score_change_per_slope(size_t n, float slope, float rate,
+                                            const LinearEntries& e) {
+  Value sum{};
+  for (size_t i = 0; i <= n; i += kW) {
+    const Value x = load(e.x + i), g = x * slope;
+    sum += x / root(load(e.squares + i) + g * g) * x;
+  }
+  return rate * sum_of<kW>(sum);
+}
+
 void compute_update(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
   const bool penalised = step.l1 > 0 || step.l2 > 0;
+  float example_rate = step.rate;
+  if (step.implicit) example_rate /= 1 + score_change_per_slope(n, slope, step.rate, e);
   for (size_t i = 0; i <= n; i += kW) {
     const Value g = load(e.x + i) * slope;
-    Value rate = Value{} + step.rate;
+    Value rate = Value{} + example_rate;
     if (step.adagrad) {
       const Value squares = load(e.squares + i) + g * g;
       store(e.new_squares + i, squares);
