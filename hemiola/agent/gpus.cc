@@ -25,7 +25,8 @@ std::shared_ptr<std::atomic<uint32_t>> shared_counter() {
   void* page =
       ::mmap(nullptr, sizeof(Counter), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (page == MAP_FAILED) throw std::bad_alloc();
-  return {new (page) Counter(0), [](Counter* at) { ::munmap(at, sizeof(Counter)); }};
+  return {std::construct_at(static_cast<Counter*>(page), 0),
+          [](Counter* at) { ::munmap(at, sizeof(Counter)); }};
 }
 
 // The driver knows what CUDA_VISIBLE_DEVICES and a scheduler's cgroup allow. It is asked in a

@@ -119,7 +119,7 @@ def _paged_buffers(optimizer: Any) -> dict[tuple[torch.Tensor, str], torch.Tenso
 
 def _load_paged_optimizer(optimizer: Any, saved: dict[str, Any],
                           paged: dict[tuple[torch.Tensor, str], torch.Tensor]) -> None:
-    """bitsandbytes would move its moments to the GPU. It never frees `paged`, so they are reused."""
+    """bitsandbytes would move its moments to the GPU. It never frees `paged` ones."""
     optimizer.load_state_dict(saved, move_to_device=False)
     for parameter, state in optimizer.state.items():
         for key, tensor in state.items():

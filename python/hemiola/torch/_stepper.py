@@ -160,9 +160,9 @@ class Stepper:
             self._hash_before_update = self._state.weights()[0]
         elif (self._empty_updates == _MOST_EMPTY_UPDATES
               and self._state.weights()[0] == self._hash_before_update):
-            raise Error(f"the last {_MOST_EMPTY_UPDATES} steps had no gradient, so the model learns "
-                        "nothing; call backward() in each micro-batch, and do not replay it as a "
-                        "CUDA graph, which writes to `.grad` tensors that Hemiola has taken away")
+            raise Error(f"the last {_MOST_EMPTY_UPDATES} steps had no gradient, so the model "
+                        "learns nothing; call backward() in each micro-batch, and do not replay it "
+                        "as a CUDA graph, which writes to old `.grad` tensors")
 
     def _refuse_unregistered_scaler(self, *_: object) -> None:
         self._has_checked_scaler = True

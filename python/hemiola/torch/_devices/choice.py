@@ -70,5 +70,5 @@ def _require_earlier_devices() -> None:
     if earlier and torch.accelerator.is_available():
         earlier -= set(map(_identity, range(torch.accelerator.device_count())))
     if earlier:
-        raise Error(f"this node's GPU ({min(earlier)}) is gone, and it takes neither another node's "
-                    "nor the CPU; reset or replace the GPU, and let the machine join again")
+        raise Error(f"this node's GPU ({min(earlier)}) is gone, and it takes neither another "
+                    "node's nor the CPU; reset or replace the GPU, and let the machine join again")

@@ -132,9 +132,9 @@ def _compare_weights(report: _Report, nodes: int) -> None:
 def _measure(report: _Report, nodes: int, kind: str) -> None:
     torchrun = ["-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1",
                 f"--nproc-per-node={nodes}"]
-    distributed = torch.distributed
-    backend = distributed.is_available() and distributed.Backend.default_device_backend_map.get(kind)
-    has_ddp = backend and (kind == "cpu" or nodes <= torch.accelerator.device_count())
+    has_ddp = (torch.distributed.is_available()
+               and kind in torch.distributed.Backend.default_device_backend_map
+               and (kind == "cpu" or nodes <= torch.accelerator.device_count()))
     report.begin_table("training", "tokens/s", *(f"{part} (ms)" for part in _PARTS), "warnings")
     for title, launcher, loop in [("plain PyTorch", [], "plain"), ("Hemiola alone", [], "hemiola"),
                                   (f"DDP, {nodes} processes", torchrun, "ddp"),
