@@ -112,12 +112,10 @@ void Workspace::queue_results() {
   for (const char* name : kReportFiles) queue_.push_back({path_ + "/" + name, name});
 }
 
-// The clock may have been set back since, and a file server has its own. So this also asks the
-// folder's clock for the time, by touching it.
-Instant Workspace::start_by_clock_of(const std::string& folder) const {
-  const Duration backwards = began_at_ - steady_now();
-  ::utimensat(AT_FDCWD, folder.c_str(), nullptr, 0);
-  return std::min(began_on_disk_, change_time(folder) + backwards);
+// The clock may have been set back since.
+Instant Workspace::earliest_time_of_new_files() const {
+  const Instant now{static_cast<int64_t>(unix_time() * 1e9)};
+  return std::min(began_on_disk_, now + (began_at_ - steady_now()));
 }
 
 // Of a folder it leaves out links, and hidden files such as drafts.
@@ -129,7 +127,7 @@ void Workspace::queue_files(const std::string& path, const std::shared_ptr<net::
   const fs::file_status status = fs::status(path, error);
   if (!fs::exists(status)) return;  // the program has rotated it already
   if (!fs::is_directory(status)) return queue_file(path, name, asker);
-  const Instant since = with_old_files ? Instant{} : start_by_clock_of(path);
+  const Instant since = with_old_files ? Instant{} : earliest_time_of_new_files();
   for (fs::recursive_directory_iterator at(path, error), end; at != end; at.increment(error)) {
     const std::string inner = (name / at->path().lexically_relative(path)).lexically_normal();
     if (at->path().filename().string().starts_with('.') || (name == "." && is_reserved(inner))) {

@@ -67,7 +67,7 @@ class Workspace {
 
   void queue_results();
   void queue_removals();
-  Instant start_by_clock_of(const std::string& folder) const;
+  Instant earliest_time_of_new_files() const;
   void queue_files(const std::string& path, const std::shared_ptr<net::Fd>& asker,
                    bool with_old_files = false);
   void queue_file(const std::string& path, const std::string& name,
