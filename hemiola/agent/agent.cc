@@ -246,12 +246,11 @@ class Agent {
     // The launcher's interpreter may be in a place that this machine lacks.
     if (command[0].starts_with('/') && !is_there(command[0]))
       command[0] = std::filesystem::path(command[0]).filename();
-    const bool is_other =
-        std::exchange(named_key_, uplink_.launcher_key()) != uplink_.launcher_key();
-    if (is_other || command != options_.command) {
+    if (uplink_.launcher_key() != named_key_ || command != options_.command) {
       print_to_own_log("the job shares its folder, and its command is\n  " + quoted(command));
       if (options_.asks) require_consent();
     }
+    named_key_ = uplink_.launcher_key();
     options_.command = std::move(command);
     options_.lacks_command = false;
   }
