@@ -578,9 +578,9 @@ class Agent {
                          {"HEMIOLA_DEVICE_NOTE", fmt::format("{}/devices{}", folder_.path(), rank)},
                          {"LOCAL_RANK", std::to_string(rank)},
                          {"LOCAL_WORLD_SIZE", std::to_string(std::max(options_.slots, rank + 1))}}};
-    const bool has_neighbours =
-        options_.slots > 1 || rank > 0 || (local_ranks_ && local_ranks_->are_shared());
-    if (startup.user_program && (has_neighbours || options_.gpus_per_node > 0))
+    if (!has_neighbours_)
+      has_neighbours_ = options_.slots > 1 || (local_ranks_ && local_ranks_->are_shared());
+    if (startup.user_program && (*has_neighbours_ || rank > 0 || options_.gpus_per_node > 0))
       command.prepare = [this, rank] { gpus_.confine(rank); };
     if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
     if (!startup.thread_count.empty())
@@ -711,6 +711,7 @@ class Agent {
   std::list<Request> requests_;
   std::optional<NodeOutput> output_;
   std::optional<LocalRanks> local_ranks_;
+  std::optional<bool> has_neighbours_;  // as at its first start, because a node keeps its GPUs
   const Gpus gpus_{options_.gpus_per_node};
   WriteQueue own_output_{STDOUT_FILENO}, own_errors_{STDERR_FILENO};
   std::deque<Printed> unsent_;

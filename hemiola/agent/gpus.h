@@ -2,6 +2,7 @@
 // it sees, is right as it is.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -9,11 +10,16 @@
 
 namespace hemiola::fleet {
 
-// The value of CUDA_VISIBLE_DEVICES for the node with this local rank. `allowed` is the agent's own
-// value, or empty, and has `usable` valid entries. Nodes share GPUs in turn if there are too few.
-// REQUIRES: 0 < per_node <= usable.
+// The value of CUDA_VISIBLE_DEVICES for the node with this local rank. `allowed` is such a value
+// for all nodes, or empty, and has `usable` valid entries. Nodes share GPUs in turn if there are
+// too few. REQUIRES: 0 < per_node <= usable.
 std::string gpus_of_rank(uint32_t rank, uint32_t per_node, uint32_t usable,
                          const std::string& allowed);
+
+struct GpuList {
+  std::array<std::array<uint8_t, 16>, 255> uuids{};
+  std::atomic<uint32_t> count = 0;  // is set last
+};
 
 class Gpus {
  public:
@@ -27,9 +33,9 @@ class Gpus {
 
  private:
   const uint32_t per_node_;
-  // Shared with the children, of which the first counts. If a GPU vanished and they counted again,
-  // its node would move to a neighbour's.
-  const std::shared_ptr<std::atomic<uint32_t>> usable_;
+  // Shared with the children, of which the first fills it. So a node keeps its GPU if another
+  // vanishes, and gets no other for its own.
+  const std::shared_ptr<GpuList> first_;
 };
 
 }  // namespace hemiola::fleet

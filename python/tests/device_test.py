@@ -139,6 +139,24 @@ def test_so_do_the_nodes_of_separate_agents(monkeypatch):
         assert sorted(launcher.stdout.read().split()) == ["sees=0/0", "sees=1/0"]
 
 
+def test_a_node_keeps_its_gpu_when_another_vanishes():
+    job = Job("-c", """if True:
+        import fake_cuda, hemiola, os, pathlib, signal
+        node, restarts = os.environ["HEMIOLA_NODE"], os.environ["HEMIOLA_RESTARTS"]
+        pathlib.Path(f"gpu.{node}.{restarts}").write_text(str(fake_cuda.physical_device()))
+        with hemiola.join() as run:
+            run.state("model", {})
+            for epoch in run.epochs():
+                if (node, restarts, epoch) == ("1", "0", 2):
+                    fake_cuda.lose_device(0)
+                    os.kill(os.getpid(), signal.SIGKILL)
+                if run.sum(restarts != "0"):
+                    break
+        """, nodes=3, env={"FAKE_CUDA_DEVICES": "3"})
+    assert job.wait() == 0
+    assert [Path(f"gpu.1.{restarts}").read_text() for restarts in "01"] == ["1", "1"]
+
+
 # When the first one vanishes, the second gets its index.
 @pytest.mark.parametrize("gpu", [0, 1])
 def test_the_replacement_of_a_node_whose_gpu_is_gone_fails_and_says_so(gpu):
