@@ -85,6 +85,11 @@ def test_without_values_the_fake_runtime_counts_the_launches_of_pytorch():
         {"launches": 1, "values": [0] * 4}]
 
 
+def test_a_micro_batch_is_added_in_few_launches():
+    [launches] = results_of("launches_of_sums", env={"FAKE_CUDA_VALUES": "0"})
+    assert 0 < max(launches) <= 30
+
+
 @pytest.mark.parametrize("compress", ["none", "quantise(8)"])
 def test_a_killed_leader_a_join_a_failed_device_and_a_resume_leave_the_bits_of_a_solo_run(compress):
     [alone] = results_of("with_faults", "none", compress)

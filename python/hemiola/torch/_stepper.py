@@ -58,7 +58,7 @@ class Stepper:
         # A parameter whose version counter reveals a hand-written update inside a micro-batch.
         self._watched: torch.Tensor | None = None
         self._watched_version = 0
-        self._empty_updates = 0  # steps with an update since the last gradient
+        self._empty_updates = 0  # steps with an update since the last gradient or check
         self._is_update_empty = False
         self._hash_before_update = 0
 
@@ -155,7 +155,7 @@ class Stepper:
         if not self._is_update_empty:  # another optimizer has counted this step
             return
         self._is_update_empty = False
-        self._empty_updates += 1
+        self._empty_updates = self._empty_updates % _MOST_EMPTY_UPDATES + 1
         if self._empty_updates == _MOST_EMPTY_UPDATES - 1:
             self._hash_before_update = self._state.weights()[0]
         elif (self._empty_updates == _MOST_EMPTY_UPDATES

@@ -324,6 +324,20 @@ def products():
     return results
 
 
+def launches_of_sums():
+    """Those of each micro-batch after the first step, for as many tensors as GPT-2 has."""
+    torch.use_deterministic_algorithms(False)
+    model, counts = nn.ParameterList(torch.empty(1000) for _ in range(148)).cuda(), []
+    gradients = list(map(torch.empty_like, model))
+    with hemiola.torch.join(model, torch.optim.SGD(model.parameters())) as run:
+        for step in run.loader(range(8), 4, 1):
+            for _ in step:
+                counts.append(counters.launches)
+                for parameter, gradient in zip(model, gradients):
+                    parameter.grad = gradient
+    return [after - before for before, after in zip(counts[4:], counts[5:])]
+
+
 def launches():
     """Those of an operation on a list, which PyTorch's own code does in one kernel."""
     tensors = [torch.zeros(4, device="cuda") for _ in range(8)]
