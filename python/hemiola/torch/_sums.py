@@ -92,9 +92,8 @@ class StepSums:
         self._is_on_devices, self._has_updated = None, True
         if self._downloader and self._engine.is_on_device:
             _, weight, _ = self._engine.totals()
-            on_devices = self._downloader.sums.results(
+            yield self._downloader.sums.results(
                 [weight if averaged else 1 for _, _, averaged in self._declarations])
-            yield lambda number: on_devices.pop(number, None)
             return
         arrays = map(self._engine.result, range(len(self._sizes)))
         on_host = [array if array is None else torch.from_numpy(array) for array in arrays]

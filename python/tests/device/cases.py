@@ -140,6 +140,17 @@ def test_an_earlier_peak_of_memory_costs_one_step_on_the_cpu(monkeypatch):
     assert [down > model.weight.nbytes for down in downloads] == [True, False, False]
 
 
+def test_a_lone_node_never_holds_all_its_results_in_float32(monkeypatch):
+    monkeypatch.setattr(device_sum, "_BUCKET", 10**5)
+    model = nn.ParameterList(torch.zeros(10**5) for _ in range(20)).to(DEVICE, torch.bfloat16)
+    leave_only(10**9, monkeypatch)
+    before = torch.cuda.memory_allocated(DEVICE)
+    take_steps(model, torch.optim.SGD(model.parameters()), lambda _: sum(map(torch.sum, model)),
+               steps=1, precision="float32")
+    sum_and_gradient = 4 + 2
+    assert torch.cuda.max_memory_allocated(DEVICE) - before < (sum_and_gradient + 1.5) * 20 * 10**5
+
+
 def test_an_expert_has_its_room_before_it_is_used():
     model, allocated = nn.ParameterList(torch.zeros(10**6) for _ in range(2)).to(DEVICE), []
 

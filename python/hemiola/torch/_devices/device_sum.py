@@ -8,7 +8,7 @@ temporary memory for that and makes the number of kernels independent of the num
 import itertools
 import math
 from collections import defaultdict
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -101,19 +101,26 @@ class DeviceSum:
         self._added = {device: torch.accelerator.current_stream(device).record_event()
                        for device in set(self.devices.values())}
 
-    def results(self, divisors: Sequence[float]) -> dict[int, torch.Tensor]:
-        """The results of a step whose micro-batches are all in this sum, by used tensor."""
+    def results(self, divisors: Sequence[float]) -> Callable[[int], torch.Tensor | None]:
+        """Returns each result once, of a step whose micro-batches are all in this sum.
+
+        They are made on demand, because the caller may convert them to a smaller type.
+        """
         self._follow_additions()
-        results = {number: torch.empty(self._sizes[number], dtype=torch.float32,
-                                       device=self.devices[number]) for number in self._scales}
-        for pieces, sizes, sums, _ in self._buckets_of(results):
-            used = [piece for piece in pieces if piece.tensor in results]
-            views = [view for view, piece in zip(sums.double().split(sizes), pieces)
-                     if piece.tensor in results]
-            torch._foreach_mul_(views, [1 / self._scales[number] / divisors[number]
-                                        for number, _ in used])
-            copy_all([results[number][values] for number, values in used], views)
-        return results
+        results: dict[int, torch.Tensor] = {}
+        unread = dict(enumerate(self._buckets))
+        buckets_with = defaultdict(list)
+        for index, bucket in unread.items():
+            for number, _ in bucket.pieces:
+                buckets_with[number].append(index)
+
+        def result(number: int) -> torch.Tensor | None:
+            for index in buckets_with[number] if number in self._scales else ():
+                if index in unread:
+                    self._divide(unread.pop(index), divisors, results)
+            return results.pop(number, None)
+
+        return result
 
     def download(self, target: torch.Tensor, tensors: Mapping[int, torch.device]) -> None:
         """Copies the sums that these tensors have into the engine's bytes."""
@@ -124,6 +131,18 @@ class DeviceSum:
                 if number in used:
                     target[self._starts[number]:][values].copy_(view, non_blocking=True)
         wait_for(tensors.values())
+
+    def _divide(self, bucket: _Bucket, divisors: Sequence[float],
+                results: dict[int, torch.Tensor]) -> None:
+        pieces, sizes, sums, _ = bucket
+        used = [piece for piece in pieces if piece.tensor in self._scales]
+        views = [view for view, piece in zip(sums.double().split(sizes), pieces)
+                 if piece.tensor in self._scales]
+        torch._foreach_mul_(views, [1 / self._scales[number] / divisors[number]
+                                    for number, _ in used])
+        for number in {number for number, _ in used} - results.keys():
+            results[number] = sums.new_empty(self._sizes[number], dtype=torch.float32)
+        copy_all([results[number][values] for number, values in used], views)
 
     def _add_floats(self, flat: Mapping[int, torch.Tensor], weights: Sequence[float]) -> None:
         groups: dict[tuple[float, torch.device, torch.dtype], list[tuple[torch.Tensor, ...]]]
