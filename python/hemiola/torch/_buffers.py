@@ -22,6 +22,7 @@ from torch.nn.modules.instancenorm import _InstanceNorm
 from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
+from ._devices.hashes import hash_each
 from ._devices.transfers import copy_all, largest_magnitudes, numbers, upload
 from ._sums import Results
 
@@ -191,7 +192,8 @@ class Buffers:
 class ConstantBuffers:
     """Those that no micro-batch of an exact step may change: of `state=`, and quantised weights.
 
-    Tensors from inference_mode() are left out, because they have no version counter.
+    Tensors from inference_mode() are left out, because they have no version counter. That misses
+    writes through `.data`, so the first micro-batch is also checked by hashes.
     """
 
     def __init__(self, model: torch.nn.Module, objects: Sequence[object]) -> None:
@@ -205,18 +207,23 @@ class ConstantBuffers:
                     "it counts as quantised weights unless you make it int64 or float32")
                    for name, module, attribute in weight_places(model)]
         self._places = [place for place in places if not getattr(*place[1:3]).is_inference()]
-        self._remembered: list[tuple[torch.Tensor, int]] = []
+        self._remembered: list[tuple[torch.Tensor, int, int | None]] = []
+        self._is_first = True
 
     def remember(self) -> None:
-        tensors = (getattr(module, attribute) for _, module, attribute, _ in self._places)
-        self._remembered = [(tensor, tensor._version) for tensor in tensors]
+        self._remembered = self._marks()
 
     def require_unchanged(self) -> None:
-        for (name, module, attribute, advice), (tensor, version) in zip(self._places,
-                                                                        self._remembered):
-            if getattr(module, attribute) is not tensor or tensor._version != version:
+        marks, self._is_first = self._marks(), False
+        for (name, _, _, advice), before, now in zip(self._places, self._remembered, marks):
+            if now[0] is not before[0] or now[1:] != before[1:]:
                 raise Error(f"a micro-batch has changed the buffer {name}, so the nodes would "
                             f"differ; {advice}")
+
+    def _marks(self) -> list[tuple[torch.Tensor, int, int | None]]:
+        tensors = {name: getattr(module, attribute) for name, module, attribute, _ in self._places}
+        hashes = hash_each(tensors) if self._is_first else {}
+        return [(tensor, tensor._version, hashes.get(name)) for name, tensor in tensors.items()]
 
 
 class BuffersAtJoin:

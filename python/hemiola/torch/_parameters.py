@@ -57,7 +57,7 @@ class Parameters:
         self.trainable |= {name: parameter for name, parameter in self.by_name.items()
                            if parameter in optimized and parameter.is_floating_point()}
         self._weight_places = weight_places(model)
-        self.by_name |= self._weights_in_buffers()
+        self.by_name |= self.weights_in_buffers()
         self.frozen_at_join = FrozenParameters(self.by_name)
         self.never_trained = set(self.frozen_at_join.by_name)
 
@@ -91,14 +91,14 @@ class Parameters:
                         "that joins later would miss the change; give it all of them before "
                         "join(), and freeze those that are trained only later")
 
-    def _weights_in_buffers(self) -> dict[str, torch.Tensor]:
+    def weights_in_buffers(self) -> dict[str, torch.Tensor]:
         return {name: buffer for name, module, attribute in self._weight_places
                 if (buffer := getattr(module, attribute, None)) is not None}
 
     def _follow_buffers(self) -> None:
         """Unlike a parameter, a buffer is replaced when the model is moved."""
         for tensors in self.by_name, self.frozen_at_join.by_name:
-            tensors |= self._weights_in_buffers()
+            tensors |= self.weights_in_buffers()
 
     def _count_optimized(self) -> int:
         return sum(len(group["params"]) for optimizer in self._optimizers

@@ -90,7 +90,7 @@ class TrainingState:
                     for optimizer in self.optimizers for group in optimizer.param_groups],
                    [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
                    [scaler.state_dict() for scaler in self.scalers]]
-        tensors = self.buffers.by_name()
+        tensors = self.buffers.by_name() | self.parameters.weights_in_buffers()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
 

@@ -226,14 +226,15 @@ def test_quantised_weights_in_a_buffer_are_neither_copied_nor_saved_until_they_c
 
 
 def test_a_micro_batch_may_change_a_large_buffer_of_counts_but_not_one_of_weights():
-    def counts_in(dtype):
+    def counts_in(dtype, view=torch.Tensor.detach):
         model, optimizer = with_buffer(dtype)
-        take_steps(model, optimizer, lambda _: model.bias.sum() + model.qweight.add_(1)[0])
+        take_steps(model, optimizer, lambda _: model.bias[0] + view(model.qweight).add_(1)[0])
         return model.qweight.max().item()
 
     assert counts_in(torch.int64) == 3
-    with pytest.raises(hemiola.Error, match="has changed the buffer 'qweight'"):
-        counts_in(torch.uint8)
+    for view in torch.Tensor.detach, lambda buffer: buffer.data:
+        with pytest.raises(hemiola.Error, match="has changed the buffer 'qweight'"):
+            counts_in(torch.uint8, view)
 
 
 def test_a_data_set_with_a_generator_of_the_gpu_is_loaded_by_workers():
