@@ -109,6 +109,7 @@ void Gpus::confine(uint32_t rank) const {
       now->uuids == first_->uuids ? environment()[kVisibleGpus] : names_by_uuid(*first_);
   const std::string own = gpus_of_rank(rank, std::max(per_node_, 1u), usable, allowed);
   ::setenv(kVisibleGpus, own.c_str(), 1);
+  ::setenv("HEMIOLA_GPUS", own.c_str(), 1);  // to notice a script that changes the other
   ::setenv("LOCAL_RANK", "0", 1);
   ::setenv("LOCAL_WORLD_SIZE", "1", 1);
 }

@@ -20,12 +20,11 @@ bool match(const Fingerprint& a, const Fingerprint& b) {
   return distance <= std::max(a.tolerance, b.tolerance);
 }
 
-const char* likely_cause(const Fingerprint& own) {
-  switch (own.kind) {
+const char* likely_cause(Fingerprint::Kind kind) {
+  switch (kind) {
     case Fingerprint::Kind::precision:
-      return own.hash == fingerprint_of_sums(true).hash
-                 ? "pass precision=\"fixed64\" to its join(), or in an adapter's join_options"
-                 : "pass precision=\"float32\" to its join(), or in an adapter's join_options";
+      return "its default depends on the device, so pass precision=\"float32\" or \"fixed64\" to "
+             "join() on all nodes, or in an adapter's join_options";
     case Fingerprint::Kind::code:
       return "one of them is an old copy, or was edited after the job had started";
     case Fingerprint::Kind::weights:
@@ -73,7 +72,7 @@ const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints&
 
 std::string difference_text(const Fingerprint& own, const std::string& who,
                             const std::string& other) {
-  return fmt::format("{} differs from {} in {}; {}", who, other, own.name, likely_cause(own));
+  return fmt::format("{} differs from {} in {}; {}", who, other, own.name, likely_cause(own.kind));
 }
 
 std::string how_to_tolerate(const Fingerprint& own) {

@@ -237,6 +237,12 @@ def test_a_micro_batch_may_change_a_large_buffer_of_counts_but_not_one_of_weight
             counts_in(torch.uint8, view)
 
 
+def test_a_script_that_overrules_the_choice_of_its_gpu_is_warned(monkeypatch):
+    monkeypatch.setenv("HEMIOLA_GPUS", "3")
+    with pytest.warns(UserWarning, match="has changed CUDA_VISIBLE_DEVICES"):
+        train(nn.Linear(300, 1), DEVICE)
+
+
 def test_a_data_set_with_a_generator_of_the_gpu_is_loaded_by_workers():
     class Data(list):
         def __init__(self):

@@ -2,6 +2,7 @@
 
 import functools
 import os
+import warnings
 from pathlib import Path
 
 import torch
@@ -54,8 +55,13 @@ def claim_devices_of(model: torch.nn.Module) -> None:
     """Leaves a note for this node's later processes, which need the same devices."""
     _require_earlier_devices()
     make_current(device_of(model))
+    own, visible = os.environ.get("HEMIOLA_GPUS"), os.environ.get("CUDA_VISIBLE_DEVICES")
+    if own and own != visible and devices_of(model):
+        warnings.warn(f"the script has changed CUDA_VISIBLE_DEVICES from this node's {own} to "
+                      f"{visible}, so nodes may share a GPU; set it for `hemiola run` instead",
+                      stacklevel=3)
     if note := os.environ.get("HEMIOLA_DEVICE_NOTE"):
-        Path(note).write_text("".join(f"{_identity(own.index)}\n" for own in devices_of(model)))
+        Path(note).write_text("".join(f"{_identity(one.index)}\n" for one in devices_of(model)))
 
 
 def _identity(index: int) -> str:
