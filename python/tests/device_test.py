@@ -112,6 +112,12 @@ def test_with_default_sums_two_gpus_agree_with_one_to_within_rounding_and_stage_
     assert all(node["pinned"] < 512 * 512 < node["down"] for node in results)
 
 
+def test_a_job_states_its_device_its_promise_and_the_gpus_that_it_leaves_idle():
+    job = Job(PROGRAM, "with_default_sums", nodes=1)
+    assert job.wait() == 0
+    assert "cuda:0 of 2 devices" in job.output and "exact steps in float32" in job.output
+
+
 def test_a_node_with_the_other_precision_is_told_what_to_pass():
     job = Job(PROGRAM, "beside_a_cpu", nodes=2, options=["cluster.on_loss=end"])
     assert job.wait() == 1 and 'pass precision="float32"' in job.output

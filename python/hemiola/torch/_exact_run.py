@@ -54,8 +54,8 @@ class ExactRun(Run):
             rows = ExactRows(self, model) if embeddings_in(model) else None
             tensors = self._gradients.declarations + training_state.buffers.declarations
             precision = precision or self._default_precision()
-            if not replica:
-                self._describe(text=self._promise(precision))
+            if text := self._devices_in_use() + ("" if replica else self._promise(precision)):
+                self._describe(text=text)
             engine = self._exact_steps(
                 tensors=tensors, precision=precision,
                 save=training_state.save, load=training_state.load, hash=training_state.hash,
@@ -88,9 +88,17 @@ class ExactRun(Run):
         needs_integers = self._has_deterministic_kernels() or self._engine.call("compresses")
         return "fixed64" if needs_integers and not self.averages else "float32"
 
+    def _devices_in_use(self) -> str:
+        if not (used := devices_of(self.model)):
+            return ""
+        visible = torch.accelerator.device_count()
+        hint = (f" of {visible} devices; `hemiola run -n gpu` starts a node for each"
+                if self.workers == 1 and len(used) < visible else "")
+        return f"the model is on {', '.join(map(str, used))}{hint}\n"
+
     def _promise(self, precision: str) -> str:
         if not self._has_deterministic_kernels():
-            bits = "for the same bits, call torch.use_deterministic_algorithms(True) before join()"
+            bits = "for the same bits, call torch.use_deterministic_algorithms(True) at the start"
         elif precision == "fixed64":
             bits = "the same bits on machines that round alike"
         else:
