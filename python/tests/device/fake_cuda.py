@@ -150,4 +150,5 @@ def install(namespace="aten"):
 
 
 if __name__ == "__main__":
-    os.execve(sys.executable, [sys.executable, *sys.argv[1:]], environment())
+    given = {name: value for name, value in os.environ.items() if name.startswith("FAKE_CUDA_")}
+    os.execve(sys.executable, [sys.executable, *sys.argv[1:]], environment() | given)
