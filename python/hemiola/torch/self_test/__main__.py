@@ -21,7 +21,8 @@ import torch
 
 from ..._core import version
 
-_PROGRAM = ["-m", "hemiola.torch.self_test._program"]
+_PROGRAM = "hemiola.torch.self_test._program"
+_TRAINER_PROGRAM = "hemiola.transformers._self_test"
 _TIMEOUT_SECONDS = 900
 # Of a step. "all-reduce" is the rest, with the wait for others, and without what DDP overlaps.
 _PARTS = ("compute", "add", "download", "all-reduce", "upload", "update")
@@ -41,10 +42,10 @@ class _Report:
         self.passes = True
 
     def run(self, title: str, launcher: list[str], variables: dict[str, str] | None = None,
-            **plan: Any) -> Result:
+            program: str = _PROGRAM, **plan: Any) -> Result:
         """Returns the program's result, which is empty if it has failed."""
         print(f"running: {title}", file=sys.stderr, flush=True)
-        command = [sys.executable, *launcher, *_PROGRAM, json.dumps(self._options | plan)]
+        command = [sys.executable, *launcher, "-m", program, json.dumps(self._options | plan)]
         environment = {"OMP_NUM_THREADS": "1"} | os.environ | (variables or {})
         with tempfile.TemporaryDirectory() as folder, open(Path(folder, "log"), "w") as log:
             with subprocess.Popen(command, cwd=folder, stdout=log, stderr=log,
@@ -124,7 +125,8 @@ def _compare_weights(report: _Report, nodes: int) -> None:
     compare("bfloat16", plain, dtype="bfloat16")
     compare("torch.compile", plain, compiles=True)
     if all(map(importlib.util.find_spec, ("transformers", "accelerate"))):
-        compare("Trainer", report.run("Trainer alone", [], loop="trainer"), loop="trainer")
+        alone = report.run("Trainer alone", [], program=_TRAINER_PROGRAM)
+        compare("Trainer", alone, program=_TRAINER_PROGRAM)
     else:
         report.add("Trainer", "needs transformers and accelerate")
 

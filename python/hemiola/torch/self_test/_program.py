@@ -27,6 +27,9 @@ _MICRO_BATCHES = 4  # in a step, for each node of the largest job
 _WARM_UP = 2  # steps
 _SAMPLED_WEIGHTS = 10_000
 
+# A framework's loop. It gets the data with the dimensions step, micro-batch, example and token.
+Fit = Callable[[nn.Module, torch.optim.Optimizer, torch.Tensor], None]
+
 
 class Plan(NamedTuple):
     nodes: int
@@ -35,7 +38,7 @@ class Plan(NamedTuple):
     tokens: int
     steps: int
     backend: str
-    loop: str = "hemiola"  # or "plain", "ddp" or "trainer"
+    loop: str = "hemiola"  # or "plain" or "ddp"
     is_timed: bool = False
     is_deterministic: bool = False
     kills: bool = False
@@ -89,8 +92,7 @@ class _Stopwatch:
         setattr(owner, method, self.measuring(part)(getattr(owner, method)))
 
 
-# Both generators yield when the gradient of a step is ready. `data` has the dimensions step,
-# micro-batch, example and token.
+# Both generators yield when the gradient of a step is ready. `data` is as for a Fit.
 
 def _hemiola_steps(plan: Plan, model: nn.Module, optimizer: torch.optim.Optimizer,
                    data: torch.Tensor, watch: _Stopwatch) -> Iterator[None]:
@@ -137,18 +139,6 @@ def _pytorch_steps(plan: Plan, model: nn.Module, data: torch.Tensor,
         torch.distributed.destroy_process_group()
 
 
-def _train_with_trainer(model: nn.Module, optimizer: torch.optim.Optimizer,
-                        data: torch.Tensor) -> None:
-    import transformers
-
-    from ...transformers import Trainer
-    arguments = transformers.TrainingArguments(
-        "out", max_steps=len(data), per_device_train_batch_size=_EXAMPLES, report_to=[],
-        gradient_accumulation_steps=data.shape[1], save_strategy="no", disable_tqdm=True)
-    Trainer(model, arguments, train_dataset=[{"words": words} for words in data.flatten(0, 2)],
-            optimizers=(optimizer, None)).train()
-
-
 def _time(plan: Plan, steps: Iterator[None], optimizer: torch.optim.Optimizer,
           watch: _Stopwatch) -> dict[str, float]:
     """Takes `plan.steps` for the throughput, and as many for the parts."""
@@ -172,7 +162,7 @@ def _sample_of_weights(model: nn.Module) -> torch.Tensor:
     return weights[::len(weights) // _SAMPLED_WEIGHTS | 1].cpu()
 
 
-def _train(plan: Plan) -> dict[str, Any]:
+def _train(plan: Plan, fit: Fit | None) -> dict[str, Any]:
     if plan.is_deterministic:
         os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # the next line demands it
         torch.use_deterministic_algorithms(True)
@@ -189,8 +179,8 @@ def _train(plan: Plan) -> dict[str, Any]:
              else _pytorch_steps(plan, model, data, watch))
     if plan.is_timed:
         return _time(plan, steps, optimizer, watch)
-    if plan.loop == "trainer":
-        _train_with_trainer(model, optimizer, data)
+    if fit:
+        fit(model, optimizer, data)
     else:
         for _ in steps:
             optimizer.step()
@@ -200,8 +190,12 @@ def _train(plan: Plan) -> dict[str, Any]:
             "changes": (_sample_of_weights(model) - initial).tolist()}
 
 
-if __name__ == "__main__":
+def main(fit: Fit | None = None) -> None:
     with warnings.catch_warnings(record=True) as caught:
-        result = _train(Plan(**json.loads(sys.argv[1])))
+        result = _train(Plan(**json.loads(sys.argv[1])), fit)
     result["warnings"] = "; ".join(str(warning.message).partition("\n")[0] for warning in caught)
     Path(f"result.{os.getpid()}").write_text(json.dumps(result))
+
+
+if __name__ == "__main__":
+    main()
