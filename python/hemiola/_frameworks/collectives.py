@@ -110,11 +110,12 @@ class Collectives:
 
     def log(self, metrics: Mapping[str, Any]) -> None:
         """Plots a framework's metrics, and keeps their latest values in the epoch's record."""
-        self.plot(metrics)
-        if not self.is_local:
-            cast(ExactRun, self.run)._stepper.engine.add_metrics({
-                name: number for name, number in _finite_numbers(metrics).items()
-                if name not in _OF_SINGLE_STEPS})
+        if self.is_local:
+            return
+        numbers = _finite_numbers(metrics)
+        self.plot(numbers)
+        cast(ExactRun, self.run)._stepper.engine.add_metrics(
+            {name: number for name, number in numbers.items() if name not in _OF_SINGLE_STEPS})
 
     def plot(self, metrics: Mapping[str, Any]) -> None:
         """Adds to the curves of the run's report. It is enough if the writer calls this."""
