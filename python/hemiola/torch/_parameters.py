@@ -97,8 +97,9 @@ class Parameters:
 
     def _follow_buffers(self) -> None:
         """Unlike a parameter, a buffer is replaced when the model is moved."""
-        for tensors in self.by_name, self.frozen_at_join.by_name:
-            tensors |= self.weights_in_buffers()
+        weights = self.weights_in_buffers()
+        self.by_name |= weights
+        self.frozen_at_join.by_name |= weights
 
     def _count_optimized(self) -> int:
         return sum(len(group["params"]) for optimizer in self._optimizers
