@@ -53,9 +53,10 @@ def check_model(model: torch.nn.Module) -> None:
     for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
         _refuse_class(tensor, f"the tensor '{name}'")
         if not is_supported(tensor.device):
-            hint = "; if the model was offloaded, give a node more GPUs with --gpus-per-node"
+            hint = ("; if the model was offloaded, give a node more GPUs with --gpus-per-node"
+                    if tensor.is_meta else "")
             raise Error(f"the tensor '{name}' is on the device '{tensor.device}', but must be on "
-                        f"the CPU or on a device of torch.accelerator{hint * tensor.is_meta}")
+                        f"the CPU or on a device of torch.accelerator{hint}")
         if tensor.requires_grad and hasattr(tensor, "__tensor_flatten__"):
             raise Error(f"the parameter '{name}' is a {type(tensor).__name__}, but only plain "
                         "tensors can be trained; freeze it, and train an adapter such as LoRA")
