@@ -165,7 +165,7 @@ EXCEPTIONS = {
     "hemiola/steps/coordinator.cc": "tested in a job: tests/steps",
     "hemiola/steps/fixed_point.cc": "tested in accumulator_test.cc",
     "hemiola/steps/machines.cc": "tested in chunked_sum_test.cc",
-    "hemiola/steps/meeting.cc": "tested in a job: tests/steps",
+    "hemiola/steps/arrival_barrier.cc": "tested in a job: tests/steps",
     "hemiola/steps/messages.cc": "tested in a job: tests/steps",
     "hemiola/steps/node_steps.cc": "tested in a job: tests/steps",
     "hemiola/steps/rows/exchange.cc": "tested in a job: tests/steps/row_faults_test.cc",

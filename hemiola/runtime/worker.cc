@@ -88,7 +88,7 @@ Result Worker::finish() {
     epochs.leave();
     boundaries.before_collective("finish()");
     if (position.target()) throw position.deviation("ends");
-    meeting.compare_models_next();
+    arrivals.compare_models_next();
     slot.until_done([&](WorkerGeneration& generation) {
       const History::Counts history = generation.log().history().counts();
       outcome = {position.seconds(), history.lost, history.joined, generation.node.folder};

@@ -64,13 +64,13 @@ class Worker {
 
   WorkerModel model{config, id, declared, slot, variables};
   ProgramModel program{model.borrowed, variables};
-  StepMeeting meeting{position, program, model.borrowed};
+  Arrivals arrivals{position, program, model.borrowed};
   LocalSteps local{records};
 
   CheckpointWriter checkpoints{config, declared, position, records, model.borrowed, program};
   ResultWriter results{config,  declared,       variables,   position,
                        records, model.borrowed, checkpoints, display};
-  Operations operations{id, slot, position, model, program, meeting, local, checkpoints};
+  Operations operations{id, slot, position, model, program, arrivals, local, checkpoints};
   Boundaries boundaries{slot,    meter,      position,    records, model,
                         program, operations, checkpoints, results};
 
@@ -81,8 +81,8 @@ class Worker {
                  operations, checkpoints, boundaries, display};
   BlockLoops blocks{config, declared, slot, position, records, model, operations, boundaries, pass};
   StepLoop steps{config.sync, slot,  variables,  position,   program, model.borrowed,
-                 meeting,     local, operations, boundaries, display};
-  MicroBatchLoop micro_batches{slot,  records,      program,    meeting,
+                 arrivals,    local, operations, boundaries, display};
+  MicroBatchLoop micro_batches{slot,  records,      program,    arrivals,
                                local, model.pushes, boundaries, meter};
 
  private:

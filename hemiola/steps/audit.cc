@@ -23,18 +23,18 @@ void Audit::ask(const std::set<NodeId>& nodes, Outbox& out) {
   for (const NodeId node : nodes) out.send(node, Kind::audit_request, request);
 }
 
-void Audit::on_answer(NodeId node, Opinion opinion, Outbox& out) {
+void Audit::on_answer(NodeId node, ResultDigest digest, Outbox& out) {
   require_well_formed(awaited_.erase(node) == 1);
   if (const auto before = latest_.find(node); before != latest_.end()) {
-    if (before->second.hash != opinion.hash) unrepeatable_.insert(node);
-    if (are_far_apart(before->second, opinion)) erratic_.insert(node);
+    if (before->second.hash != digest.hash) unrepeatable_.insert(node);
+    if (are_far_apart(before->second, digest)) erratic_.insert(node);
   }
-  latest_[node] = std::move(opinion);
+  latest_[node] = std::move(digest);
   if (awaited_.empty()) end_round(out);
 }
 
 bool Audit::contradict(NodeId a, NodeId b) const {
-  const Opinion &of_a = latest_.at(a), &of_b = latest_.at(b);
+  const ResultDigest &of_a = latest_.at(a), &of_b = latest_.at(b);
   if (of_a.hash == of_b.hash || of_a.rounding != of_b.rounding) return false;
   const bool are_repeatable = !unrepeatable_.contains(a) && !unrepeatable_.contains(b);
   return are_far(a, b) || (are_repeatable && are_proven_alike(of_a, of_b));

@@ -24,7 +24,7 @@ class Audit {
   // Asks all nodes. Their models must be equal, and `jury` must outlive this.
   Audit(Jury& jury, uint64_t step, uint32_t index, Outbox& out);
 
-  void on_answer(NodeId node, Opinion opinion, Outbox& out);
+  void on_answer(NodeId node, ResultDigest digest, Outbox& out);
 
   bool is_in_first_round() const { return round_ == 1; }
   // It stays open after a verdict, so the step is not committed in this generation.
@@ -47,7 +47,7 @@ class Audit {
   uint32_t round_ = 0, rounds_in_dispute_ = 0, calm_rounds_ = 0;
   std::set<NodeId> awaited_;
   std::set<NodeId> parties_;  // they differed in the first round
-  Opinions latest_;
+  ResultDigests latest_;
   // The nodes that have contradicted themselves, and those that have done so by a large distance.
   std::set<NodeId> unrepeatable_, erratic_;
 };

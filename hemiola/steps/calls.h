@@ -43,8 +43,8 @@ struct FetchState : StepCall {
   std::optional<Snapshot> snapshot;  // out
 };
 
-// Announces the step or operation (meeting.h). Unless the answer is `proceed`, the program follows
-// it and repeats the call, which does not announce it again.
+// Announces the step or operation (arrival_barrier.h). Unless the answer is `proceed`, the program
+// follows it and repeats the call, which does not announce it again.
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,

@@ -59,9 +59,9 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       on_arrival(message.from, decode<Arrival>(message.body), now, out);
       break;
     case Kind::state_received:
-      meeting_.on_state_received(message.from);
+      barrier_.on_state_received(message.from);
       planner_->set_has_model(message.from, true);
-      cluster_.defer_departures(!meeting_.all_have_model());
+      cluster_.defer_departures(!barrier_.all_have_model());
       break;
     case Kind::local_step_begun:
       return on_local_step(message.from, decode<LocalStepBegun>(message.body), now, out);
@@ -117,7 +117,7 @@ void Coordinator::resume(Instant now, Outbox& out) {
   }
   open_ = furthest->second.open;
   for (auto& entry : statuses_) {
-    if (!entry.second.has_model) meeting_.set_lacks_model(entry.first);
+    if (!entry.second.has_model) barrier_.set_lacks_model(entry.first);
     needs_audit_ = needs_audit_ || entry.second.needs_audit;
     if (rows_)
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
@@ -128,7 +128,7 @@ void Coordinator::resume(Instant now, Outbox& out) {
     return fail(std::move(*failure), out);
   resume_planning(out);
   statuses_.clear();
-  cluster_.defer_departures(!meeting_.all_have_model());
+  cluster_.defer_departures(!barrier_.all_have_model());
   send_to_all(Kind::open_step, encode(open_), out);
 }
 
@@ -168,8 +168,8 @@ void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, 
 }
 
 void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out) {
-  const bool is_first = !meeting_.position();
-  if (auto mismatch = meeting_.on_arrival(node, arrival)) {
+  const bool is_first = !barrier_.position();
+  if (auto mismatch = barrier_.on_arrival(node, arrival)) {
     has_failed_ = true;  // the others wait until that node's failure ends the generation or the job
     return out.send(mismatch->junior, Kind::steps_failed,
                     encode(StepsFailed{std::move(mismatch->why)}));
@@ -181,7 +181,7 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
 }
 
 void Coordinator::open_scheduler(Instant now) {
-  std::vector<bool> accepted(meeting_.position()->micro_batches);
+  std::vector<bool> accepted(barrier_.position()->micro_batches);
   for (const auto& [index, report] : reports_) {
     require_well_formed(index < accepted.size());
     accepted[index] = true;
@@ -207,7 +207,7 @@ void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
 }
 
 bool Coordinator::is_audit_due(Instant now) const {
-  if (nodes_ == 1 || !are_audits_useful_ || !meeting_.have_all_compared()) return false;
+  if (nodes_ == 1 || !are_audits_useful_ || !barrier_.have_all_compared()) return false;
   double slowest = 0;
   for (NodeId node{0}; node.value < nodes_; ++node.value)
     slowest = std::max(slowest, scheduler_.speed_of(node).seconds());
@@ -222,7 +222,7 @@ void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, 
     return second_opinions_.on_answer(node, std::move(answer), out);
   // It need not wait for the others, because its sum would be dropped with it.
   if (audit_->is_in_first_round()) scheduler_.set_idle(node);
-  audit_->on_answer(node, std::move(answer.opinion), out);
+  audit_->on_answer(node, std::move(answer.digest), out);
   are_audits_useful_ = audit_->was_useful();
 }
 
@@ -242,12 +242,12 @@ void Coordinator::assign_again(Instant now) {
 }
 
 void Coordinator::advance(Instant now, Outbox& out) {
-  if (has_failed_ || outcome_ || !meeting_.position()) return;
-  const Arrival position = *meeting_.position();
-  const std::vector<NodeId> released = meeting_.take_released(out);
+  if (has_failed_ || outcome_ || !barrier_.position()) return;
+  const Arrival position = *barrier_.position();
+  const std::vector<NodeId> released = barrier_.take_released(out);
   for (const NodeId node : released) out.send(node, Kind::proceed, {});
   if (!position.is_step()) {
-    if (meeting_.all_have_proceeded()) meeting_.end();
+    if (barrier_.all_have_proceeded()) barrier_.end();
     return;
   }
   if (!released.empty() && is_audit_due(now)) {
@@ -258,7 +258,7 @@ void Coordinator::advance(Instant now, Outbox& out) {
     for (const NodeId node : released) scheduler_.set_idle(node);
   }
   // The sum overwrites the last step's result, so all programs must have finished with that.
-  if (meeting_.all_have_proceeded() && reports_.size() == position.micro_batches &&
+  if (barrier_.all_have_proceeded() && reports_.size() == position.micro_batches &&
       !(audit_ && audit_->is_open()) &&
       second_opinions_.confirm(open_, reports_, scheduler_, out)) {
     begin_sum_or_repeat(now, out);
@@ -279,7 +279,7 @@ void Coordinator::advance(Instant now, Outbox& out) {
 StepOutcome Coordinator::outcome_of_reports() const {
   StepOutcome outcome{.micro_batches = static_cast<uint32_t>(reports_.size()),
                       .largest = std::vector<Exponent>(options_.tensors.size(), kUnused),
-                      .pause = meeting_.anyone_wants_pause() || cluster_.wants_pause()};
+                      .pause = barrier_.anyone_wants_pause() || cluster_.wants_pause()};
   StepTotals& totals = outcome.totals;
   for (const auto& [index, report] : reports_) {
     totals.examples += report.examples;
@@ -365,7 +365,7 @@ void Coordinator::commit(Instant now, Outbox& out) {
   nodes_with_result_ = 0;
   audit_.reset();
   second_opinions_.end_step();
-  meeting_.end();
+  barrier_.end();
   send_to_all(Kind::open_step, encode(open_), out);
 }
 

@@ -15,9 +15,9 @@
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/steps/accumulator.h"
+#include "hemiola/steps/arrival_barrier.h"
 #include "hemiola/steps/audit.h"
 #include "hemiola/steps/local_planner.h"
-#include "hemiola/steps/meeting.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/rows/planner.h"
 #include "hemiola/steps/scheduler.h"
@@ -81,7 +81,7 @@ class Coordinator {
   const ClusterLink cluster_;
   std::optional<RowPlanner> rows_;  // if the job has tables
   Jury jury_;
-  Meeting meeting_{jury_};
+  ArrivalBarrier barrier_{jury_};
   SecondOpinions second_opinions_{jury_};
   MicroBatchScheduler scheduler_;
   std::optional<LocalPlanner> planner_;                  // set once all statuses have arrived

@@ -28,39 +28,39 @@ size_t Jury::votes_of(const std::set<NodeId>& nodes, const std::set<NodeId>& par
   return voters.size();
 }
 
-std::set<NodeId> Jury::parties(const Opinions& opinions, const Contradict& contradict) {
+std::set<NodeId> Jury::parties(const ResultDigests& digests, const Contradict& contradict) {
   std::set<NodeId> found;
-  for (const NodeId a : std::views::keys(opinions)) {
-    if (std::ranges::any_of(std::views::keys(opinions), [&](NodeId b) { return contradict(a, b); }))
+  for (const NodeId a : std::views::keys(digests)) {
+    if (std::ranges::any_of(std::views::keys(digests), [&](NodeId b) { return contradict(a, b); }))
       found.insert(a);
   }
   return found;
 }
 
-std::optional<Verdict> Jury::vote(const Opinions& opinions, const Contradict& contradict,
+std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict& contradict,
                                   const std::set<NodeId>& unrepeatable) const {
-  const std::set<NodeId> disputants = parties(opinions, contradict);
+  const std::set<NodeId> disputants = parties(digests, contradict);
   if (disputants.empty()) return std::nullopt;
   // A node that rounds differently can decide only between results that are far apart.
   const auto sides_with = [&](NodeId node, NodeId party) {
-    const Opinion& own = opinions.at(node);
-    if (own.hash == opinions.at(party).hash) return true;
-    return !contradict(node, party) && !are_far_apart(own, opinions.at(party)) &&
+    const ResultDigest& own = digests.at(node);
+    if (own.hash == digests.at(party).hash) return true;
+    return !contradict(node, party) && !are_far_apart(own, digests.at(party)) &&
            std::ranges::any_of(disputants, [&](NodeId rival) {
-             return contradict(party, rival) && are_far_apart(own, opinions.at(rival));
+             return contradict(party, rival) && are_far_apart(own, digests.at(rival));
            });
   };
   std::map<NodeId, std::tuple<size_t, bool>> support;
   std::map<NodeId, bool> has_member;
   for (const NodeId party : disputants) {
     std::set<NodeId> supporters;
-    for (const auto& [node, opinion] : opinions) {
+    for (const auto& [node, digest] : digests) {
       if (unrepeatable.contains(party) || unrepeatable.contains(node) || !sides_with(node, party))
         continue;
       supporters.insert(node);
-      has_member[party] |= disputants.contains(node) && !opinion.is_newcomer;
+      has_member[party] |= disputants.contains(node) && !digest.is_newcomer;
     }
-    support[party] = {votes_of(supporters, disputants), opinions.at(party).is_finite()};
+    support[party] = {votes_of(supporters, disputants), digests.at(party).is_finite()};
   }
   const auto rank = [&](NodeId party) { return std::pair(support[party], has_member[party]); };
   Verdict verdict{.winner = std::ranges::max(disputants, {}, rank)};
@@ -76,15 +76,15 @@ std::optional<Verdict> Jury::vote(const Opinions& opinions, const Contradict& co
   return verdict;
 }
 
-bool Jury::announce(const Verdict& verdict, const Opinions& opinions, const std::string& subject,
-                    Outbox& out) {
+bool Jury::announce(const Verdict& verdict, const ResultDigests& digests,
+                    const std::string& subject, Outbox& out) {
   const auto send_to_all = [&](Kind kind, const Bytes& body) {
     for (NodeId node{0}; node.value < nodes(); ++node.value) out.send(node, kind, body);
   };
   Convictions convictions;
   std::map<NodeId, StepsFailed> failures;
   for (const NodeId loser : verdict.losers) {
-    const uint64_t good = opinions.at(loser).last_good_step;
+    const uint64_t good = digests.at(loser).last_good_step;
     const std::string difference = fmt::format("{} differs from {} in its {}", name_of(loser),
                                                name_of(verdict.winner), subject);
     if (only_warns_) {

@@ -1,4 +1,4 @@
-// Decides who is right when the nodes' opinions contradict each other, and announces the verdict.
+// Decides who is right when the nodes' digests contradict each other, and announces the verdict.
 //
 // A machine has one vote however many nodes it has, because they share its faults. Only in a
 // dispute within one machine does each of its nodes vote. A node that contradicts itself has no
@@ -18,7 +18,7 @@
 
 namespace hemiola::steps {
 
-using Opinions = std::map<NodeId, Opinion>;  // by rank
+using ResultDigests = std::map<NodeId, ResultDigest>;  // by rank
 
 struct Verdict {
   enum class Kind : uint8_t {
@@ -46,15 +46,15 @@ class Jury {
   size_t votes_of(const std::set<NodeId>& nodes, const std::set<NodeId>& parties) const;
 
   // The nodes that contradict another.
-  static std::set<NodeId> parties(const Opinions& opinions, const Contradict& contradict);
+  static std::set<NodeId> parties(const ResultDigests& digests, const Contradict& contradict);
   // Empty if there are no parties.
-  std::optional<Verdict> vote(const Opinions& opinions, const Contradict& contradict,
+  std::optional<Verdict> vote(const ResultDigests& digests, const Contradict& contradict,
                               const std::set<NodeId>& unrepeatable = {}) const;
 
   // `subject` is such as "model after 32 steps". Returns false if the job may go on, because it
   // only warns. Otherwise the losers' machines fail, or after a tie all nodes, which ends the
   // generation.
-  bool announce(const Verdict& verdict, const Opinions& opinions, const std::string& subject,
+  bool announce(const Verdict& verdict, const ResultDigests& digests, const std::string& subject,
                 Outbox& out);
   // Warns of each node only once.
   void warn_of(NodeId node, const std::string& text, Outbox& out);

@@ -19,17 +19,17 @@ struct Ballot {
 // Such as "conviction of 0 2".
 std::string verdict_on(const std::vector<Ballot>& ballots) {
   std::vector<Member> members;
-  Opinions opinions;
+  ResultDigests digests;
   for (const Ballot& ballot : ballots) {
     const NodeId node{static_cast<uint32_t>(members.size())};
     members.push_back({.node = node, .domain = {.machine = ballot.machine}});
-    opinions[node] = {.hash = std::bit_cast<uint64_t>(ballot.result),
-                      .sketch = {ballot.result},
-                      .rounding = ballot.rounds_differently,
-                      .is_newcomer = ballot.is_newcomer};
+    digests[node] = {.hash = std::bit_cast<uint64_t>(ballot.result),
+                     .sketch = {ballot.result},
+                     .rounding = ballot.rounds_differently,
+                     .is_newcomer = ballot.is_newcomer};
   }
-  const auto verdict = Jury(members, false).vote(opinions, [&](NodeId a, NodeId b) {
-    return opinions[a].hash != opinions[b].hash && opinions[a].rounding == opinions[b].rounding;
+  const auto verdict = Jury(members, false).vote(digests, [&](NodeId a, NodeId b) {
+    return digests[a].hash != digests[b].hash && digests[a].rounding == digests[b].rounding;
   });
   if (!verdict) return "none";
   std::string text = std::array{"conviction of", "refusal of", "tie with"}[int(verdict->kind)];

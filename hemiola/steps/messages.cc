@@ -53,7 +53,7 @@ void Arrival::write(Writer& out) const {
 }
 Arrival Arrival::read(Reader& in) {
   Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
-  if (in.get<bool>()) arrival.model = Opinion::read(in);
+  if (in.get<bool>()) arrival.model = ResultDigest::read(in);
   arrival.hash_of_rest = in.get<uint64_t>();
   arrival.repair = in.get<Repair>();
   arrival.wants_pause = in.get<bool>();

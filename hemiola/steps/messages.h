@@ -1,6 +1,6 @@
-// The messages of exact and local steps, except those in chunked_sum.h, machines.h, opinion.h,
-// state_transfer.h and rows/. They travel over reliable streams. A NodeId here is a rank. decode()
-// throws Error for a malformed body.
+// The messages of exact and local steps, except those in chunked_sum.h, machines.h,
+// result_digest.h, state_transfer.h and rows/. They travel over reliable streams. A NodeId here is
+// a rank. decode() throws Error for a malformed body.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 #include "hemiola/error.h"
 #include "hemiola/exact_steps.h"
 #include "hemiola/steps/fixed_point.h"
-#include "hemiola/steps/opinion.h"
+#include "hemiola/steps/result_digest.h"
 #include "hemiola/steps/rows/messages.h"
 
 namespace hemiola::steps {
@@ -89,8 +89,8 @@ struct Arrival {
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
-  std::optional<Opinion> model = {};  // of its weights, if the nodes compare their models here
-  uint64_t hash_of_rest = 0;          // of the state
+  std::optional<ResultDigest> model = {};  // of its weights, if the nodes compare their models here
+  uint64_t hash_of_rest = 0;               // of the state
   Repair repair = Repair::none;
   bool wants_pause = false;  // asks the leader to set StepOutcome::pause
   // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.

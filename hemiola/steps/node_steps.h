@@ -59,7 +59,7 @@ struct NodeSteps {
   uint64_t audited_hash = 0;
   std::optional<uint64_t> audited_step;
   bool needs_audit = true;
-  bool is_newcomer = false;  // see Opinion
+  bool is_newcomer = false;  // see ResultDigest
   // These are kept until the program takes them, because a verdict ends the generation.
   std::vector<Conviction> convictions;
   std::optional<StepsFailed> exclusion;

@@ -68,14 +68,14 @@ void SecondOpinions::on_answer(NodeId node, AuditAnswer answer, Outbox& out) {
   if (doubt_->of_witness) return judge_sender(answer, out);
   doubt_->is_dispelled = doubt_->is_shared_by(answer);
   if (doubt_->is_dispelled) return;
-  doubt_->of_witness = std::move(answer.opinion);
+  doubt_->of_witness = std::move(answer.digest);
   out.send(doubt_->sender, Kind::audit_request, encode(AuditRequest{doubt_->index}));
 }
 
 void SecondOpinions::judge_sender(const AuditAnswer& again, Outbox& out) {
   Doubt& doubt = *doubt_;
   const bool is_overflow_of_scaler = again.expects_overflow && doubt.reported == kNotFinite;
-  doubt.is_dispelled = is_overflow_of_scaler && !are_proven_alike(again.opinion, *doubt.of_witness);
+  doubt.is_dispelled = is_overflow_of_scaler && !are_proven_alike(again.digest, *doubt.of_witness);
   if (doubt.is_dispelled) return;
   const std::string subject =
       fmt::format("gradient in step {}, which is {}", doubt.step + 1,
@@ -87,7 +87,7 @@ void SecondOpinions::judge_sender(const AuditAnswer& again, Outbox& out) {
                doubt.step};
     const Verdict verdict{.winner = doubt.witness, .losers = {doubt.sender}};
     if (strikes.count >= kStrikesToConvict &&
-        jury_.announce(verdict, {{doubt.sender, again.opinion}}, subject, out))
+        jury_.announce(verdict, {{doubt.sender, again.digest}}, subject, out))
       return;
   }
   if (recurs || !is_overflow_of_scaler) {

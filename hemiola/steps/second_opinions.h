@@ -46,7 +46,7 @@ class SecondOpinions {
     size_t tensor = 0;
     Exponent reported = 0;
     NodeId sender, witness;
-    std::optional<Opinion> of_witness = {};
+    std::optional<ResultDigest> of_witness = {};
     bool is_dispelled = false;
 
     bool is_shared_by(const AuditAnswer& answer) const;

@@ -290,10 +290,10 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
 void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out) {
   if (!auditing_since_) return;
   answer.spent = now - *std::exchange(auditing_since_, std::nullopt);
-  answer.opinion.previous_hash = steps_.audited_hash;
-  answer.opinion.last_good_step = *steps_.audited_step;
-  answer.opinion.is_newcomer = steps_.is_newcomer;
-  if (std::exchange(audit_, std::nullopt)->is_to_all) audited_hash_ = answer.opinion.hash;
+  answer.digest.previous_hash = steps_.audited_hash;
+  answer.digest.last_good_step = *steps_.audited_step;
+  answer.digest.is_newcomer = steps_.is_newcomer;
+  if (std::exchange(audit_, std::nullopt)->is_to_all) audited_hash_ = answer.digest.hash;
   steps_.speed.add(answer.spent.seconds(), now);
   out.send(kLeader, Kind::audit_answer, encode(answer));
 }

@@ -1,7 +1,8 @@
 // The protocol of exact steps on one node. The gradient must be the same whichever nodes compute
 // it, and a failure must neither lose a micro-batch nor count one twice.
 //
-//   1. Each program announces its arrival at the step (meeting.h), and the leader assigns it
+//   1. Each program announces its arrival at the step (arrival_barrier.h), and the leader assigns
+//   it
 //      micro-batches (scheduler.h).
 //   2. A slow node's micro-batch may also go to a second node, but a gradient cannot be removed
 //      from a sum. So a node *claims* a micro-batch from the leader before adding it to its

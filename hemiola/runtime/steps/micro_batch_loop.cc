@@ -33,7 +33,7 @@ void MicroBatchLoop::take_share() {
 }
 
 bool MicroBatchLoop::meet(WorkerGeneration& generation) {
-  return meeting_.meet(generation, boundaries_.wants_pause(generation));
+  return arrivals_.meet(generation, boundaries_.wants_pause(generation));
 }
 
 std::optional<uint32_t> MicroBatchLoop::next() {

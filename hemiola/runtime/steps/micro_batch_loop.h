@@ -11,13 +11,13 @@ namespace hemiola::runtime {
 
 class MicroBatchLoop {
  public:
-  MicroBatchLoop(WorkerSlot& slot, EpochRecords& records, ProgramModel& model, StepMeeting& meeting,
+  MicroBatchLoop(WorkerSlot& slot, EpochRecords& records, ProgramModel& model, Arrivals& arrivals,
                  LocalSteps& local, TablePushes& pushes, Boundaries& boundaries,
                  MeteredWorker& meter)
       : slot_(slot),
         records_(records),
         model_(model),
-        meeting_(meeting),
+        arrivals_(arrivals),
         local_(local),
         pushes_(pushes),
         boundaries_(boundaries),
@@ -39,7 +39,7 @@ class MicroBatchLoop {
   WorkerSlot& slot_;
   EpochRecords& records_;
   ProgramModel& model_;
-  StepMeeting& meeting_;
+  Arrivals& arrivals_;
   LocalSteps& local_;
   TablePushes& pushes_;
   Boundaries& boundaries_;

@@ -130,7 +130,7 @@ ProgramModel::Hashes ProgramModel::hashes() const {
 steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution,
                                             std::span<const steps::RowGradient> rows) const {
   steps::AuditAnswer answer = steps::answer_for(contribution, model_.tensors, rows);
-  answer.opinion.rounding = rounding();
+  answer.digest.rounding = rounding();
   answer.expects_overflow = model_.expects_overflow && model_.expects_overflow();
   return answer;
 }

@@ -45,7 +45,7 @@ class ProgramModel {
   void drop_state_set_aside() { set_aside_.reset(); }
 
   struct Hashes {
-    steps::Opinion weights;  // without what it takes from earlier comparisons
+    steps::ResultDigest weights;  // without what it takes from earlier comparisons
     uint64_t rest = 0;
   };
   Hashes hashes() const;

@@ -70,7 +70,7 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
         "combine data sets instead of nesting or zipping their loops");
   }
   operations_.require_outside_loops("the next step");
-  const bool is_check_due = meeting_.is_check_due() && !meeting_.checks_finiteness();
+  const bool is_check_due = arrivals_.is_check_due() && !arrivals_.checks_finiteness();
   if (is_check_due || !model_.last_step_was_finite()) model_.require_finite();
   const bool has_stepped = model_.steps_done() > steps_before_iteration_;
   // The scheme continues from the last average, which may be one of weights that were swapped in.
@@ -150,7 +150,7 @@ void StepLoop::switch_to_local_steps_if_due() {
       static_cast<double>(model_.steps_done()) < warm_start)
     return;
   replicas_.switch_to_local_steps();
-  meeting_.repair_models_next();
+  arrivals_.repair_models_next();
   operations_.run({.name = "the start of local steps", .work = [](WorkerGeneration& generation) {
                      generation.node.steps->accumulator.release_memory();
                    }});

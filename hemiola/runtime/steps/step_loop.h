@@ -14,14 +14,14 @@ class StepLoop {
  public:
   StepLoop(const SyncOptions& sync, WorkerSlot& slot, Variables& variables,
            PositionTracker& position, ProgramModel& model, BorrowedReplicas& replicas,
-           StepMeeting& meeting, LocalSteps& local, Operations& operations, Boundaries& boundaries,
+           Arrivals& arrivals, LocalSteps& local, Operations& operations, Boundaries& boundaries,
            ProgressDisplay& display)
       : sync_(sync),
         slot_(slot),
         position_(position),
         model_(model),
         replicas_(replicas),
-        meeting_(meeting),
+        arrivals_(arrivals),
         local_(local),
         operations_(operations),
         boundaries_(boundaries),
@@ -52,7 +52,7 @@ class StepLoop {
   PositionTracker& position_;
   ProgramModel& model_;
   BorrowedReplicas& replicas_;
-  StepMeeting& meeting_;
+  Arrivals& arrivals_;
   LocalSteps& local_;
   Operations& operations_;
   Boundaries& boundaries_;

@@ -39,7 +39,7 @@ std::optional<PassTotals> Operations::begin(WorkerGeneration& generation) {
   if (generation.has_missed_result()) return advance(generation.log().last_totals());
   generation.finish_if_concluded();
   model_.borrowed.resume_exchanges(generation);
-  meeting_.meet(generation);
+  arrivals_.meet(generation);
   return std::nullopt;
 }
 
@@ -89,7 +89,7 @@ std::vector<double> Operations::run(const Call& call) {
   std::string text = call.name + call.arguments;
   if (position_.epoch()) text += fmt::format(" in a loop of {} epochs", position_.epoch()->count);
   std::optional<PassTotals> totals;
-  if (call.averages) meeting_.compare_models_next();
+  if (call.averages) arrivals_.compare_models_next();
   const auto attempt = [&](WorkerGeneration& generation) {
     generation.meter.work.set_in_collective(true);
     if (!totals) totals = begin(generation);
@@ -108,7 +108,7 @@ std::vector<double> Operations::run(const Call& call) {
   if (std::exchange(steps_at_last_call_, program_.steps_done()) != program_.steps_done()) {
     has_used_model_first_ = call.precedes_use_of_model;
   }
-  if (call.precedes_use_of_model) meeting_.note_own_work();
+  if (call.precedes_use_of_model) arrivals_.note_own_work();
   if (call.averages) pass_after_average_ = position_.pass();
   std::vector<double>& sums = totals->reduced;
   if (program_.is_local()) local_.apply_tally(std::span(sums).subspan(call.values.size()));

@@ -13,8 +13,8 @@
 
 #include "hemiola/runtime/files/checkpoint_writer.h"
 #include "hemiola/runtime/rows/worker_model.h"
+#include "hemiola/runtime/steps/arrivals.h"
 #include "hemiola/runtime/steps/local_steps.h"
-#include "hemiola/runtime/steps/step_meeting.h"
 
 namespace hemiola::runtime {
 
@@ -24,14 +24,14 @@ inline constexpr const char* kPause = "a pause";
 class Operations {
  public:
   Operations(uint32_t worker, WorkerSlot& slot, PositionTracker& position, WorkerModel& model,
-             const ProgramModel& program, StepMeeting& meeting, LocalSteps& local,
+             const ProgramModel& program, Arrivals& arrivals, LocalSteps& local,
              const CheckpointWriter& checkpoints)
       : worker_(worker),
         slot_(slot),
         position_(position),
         model_(model),
         program_(program),
-        meeting_(meeting),
+        arrivals_(arrivals),
         local_(local),
         checkpoints_(checkpoints) {}
 
@@ -63,7 +63,7 @@ class Operations {
   bool has_used_model_first() const {
     return steps_at_last_call_ == program_.steps_done() && has_used_model_first_;
   }
-  void set_model_aside() { meeting_.set_model_aside(); }
+  void set_model_aside() { arrivals_.set_model_aside(); }
   void note_changes() { has_seen_changes_ = true; }
 
   void enter_blocks() { is_in_blocks_ = true; }
@@ -89,7 +89,7 @@ class Operations {
   PositionTracker& position_;
   WorkerModel& model_;
   const ProgramModel& program_;
-  StepMeeting& meeting_;
+  Arrivals& arrivals_;
   LocalSteps& local_;
   const CheckpointWriter& checkpoints_;
 

@@ -13,7 +13,7 @@
 
 namespace hemiola::steps {
 
-struct Opinion {
+struct ResultDigest {
   uint64_t hash = 0;
   std::vector<double> sketch = {};  // a few numbers that are as far apart as the results are
   uint64_t rounding = 0;            // a hash of the processor and of ExactModel::rounding
@@ -24,17 +24,17 @@ struct Opinion {
 
   bool is_finite() const;
   void write(Writer& out) const;
-  static Opinion read(Reader& in);
+  static ResultDigest read(Reader& in);
 };
 
 // Whether they differ by more than rounding explains, even in 16-bit arithmetic.
-bool are_far_apart(const Opinion& a, const Opinion& b);
+bool are_far_apart(const ResultDigest& a, const ResultDigest& b);
 // Whether the nodes should get the same bits, and did so in their last check.
-bool are_proven_alike(const Opinion& a, const Opinion& b);
+bool are_proven_alike(const ResultDigest& a, const ResultDigest& b);
 
 // Kind::audit_answer, node -> leader.
 struct AuditAnswer {
-  Opinion opinion;
+  ResultDigest digest;
   std::vector<Exponent> largest;  // as in MicroBatchReport
   bool expects_overflow = false;  // see ExactModel
   Duration spent = {};

@@ -1,4 +1,4 @@
-#include "hemiola/steps/opinion.h"
+#include "hemiola/steps/result_digest.h"
 
 #include <algorithm>
 #include <bit>
@@ -35,20 +35,20 @@ Exponent largest_exponent(std::span<const float> values, float weight) {
 
 }  // namespace
 
-bool Opinion::is_finite() const {
+bool ResultDigest::is_finite() const {
   return std::ranges::all_of(sketch, [](double value) { return std::isfinite(value); });
 }
 
-void Opinion::write(Writer& out) const {
+void ResultDigest::write(Writer& out) const {
   out.put(hash).put_all<double>(sketch).put(rounding).put(previous_hash).put(last_good_step);
   out.put(is_newcomer);
 }
-Opinion Opinion::read(Reader& in) {
+ResultDigest ResultDigest::read(Reader& in) {
   return {in.get<uint64_t>(), in.get_all<double>(), in.get<uint64_t>(),
           in.get<uint64_t>(), in.get<uint64_t>(),   in.get<bool>()};
 }
 
-bool are_far_apart(const Opinion& a, const Opinion& b) {
+bool are_far_apart(const ResultDigest& a, const ResultDigest& b) {
   if (a.hash == b.hash || a.sketch.size() != b.sketch.size()) return false;
   if (!a.is_finite() || !b.is_finite()) return a.is_finite() != b.is_finite();
   double of_difference = 0, of_a = 0, of_b = 0;
@@ -60,16 +60,16 @@ bool are_far_apart(const Opinion& a, const Opinion& b) {
   return of_difference > kFarDistance * kFarDistance * std::max(of_a, of_b);
 }
 
-bool are_proven_alike(const Opinion& a, const Opinion& b) {
+bool are_proven_alike(const ResultDigest& a, const ResultDigest& b) {
   return a.rounding == b.rounding && a.previous_hash == b.previous_hash && a.previous_hash != 0;
 }
 
 void AuditAnswer::write(Writer& out) const {
-  opinion.write(out);
+  digest.write(out);
   out.put_all<Exponent>(largest).put(expects_overflow).put(spent);
 }
 AuditAnswer AuditAnswer::read(Reader& in) {
-  return {Opinion::read(in), in.get_all<Exponent>(), in.get<bool>(), in.get<Duration>()};
+  return {ResultDigest::read(in), in.get_all<Exponent>(), in.get<bool>(), in.get<Duration>()};
 }
 
 AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors,
@@ -81,14 +81,14 @@ AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedT
                       .sketch = std::vector<double>(kBuckets)}};
   for (size_t t = 0; t < tensors.size(); ++t) {
     const std::span<const float> values = contribution.tensors[t];
-    answer.opinion.hash = mix(answer.opinion.hash, hash_bytes(std::as_bytes(values)));
+    answer.digest.hash = mix(answer.digest.hash, hash_bytes(std::as_bytes(values)));
     answer.largest.push_back(largest_exponent(values, tensors[t].averaged ? weight : 1));
-    if (tensors[t].averaged) add_to_sketch(values, t, answer.opinion.sketch);
+    if (tensors[t].averaged) add_to_sketch(values, t, answer.digest.sketch);
   }
   for (const RowGradient& gradient : rows) {
     const std::span<const float> values = gradient.values;
-    answer.opinion.hash = mix(answer.opinion.hash, hash_bytes(std::as_bytes(values)));
-    add_to_sketch(values, tensors.size() + gradient.table.value, answer.opinion.sketch);
+    answer.digest.hash = mix(answer.digest.hash, hash_bytes(std::as_bytes(values)));
+    add_to_sketch(values, tensors.size() + gradient.table.value, answer.digest.sketch);
   }
   if (weight != 0 && !std::ranges::all_of(rows, &RowGradient::is_finite))
     answer.largest.push_back(kNotFinite);

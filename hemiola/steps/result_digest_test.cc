@@ -1,4 +1,4 @@
-#include "hemiola/steps/opinion.h"
+#include "hemiola/steps/result_digest.h"
 
 #include <gtest/gtest.h>
 
@@ -14,7 +14,7 @@ AuditAnswer answer_with(const std::vector<float>& gradient) {
   return answer_for({.tensors = {gradient}, .examples = 4}, {&tensor, 1});
 }
 
-TEST(Opinion, Sketches_tell_rounding_from_a_real_difference_even_in_a_single_column) {
+TEST(ResultDigest, Sketches_tell_rounding_from_a_real_difference_even_in_a_single_column) {
   for (const size_t stride : {1, 64}) {
     for (uint64_t seed = 0; seed < 50; ++seed) {
       Random random(seed);
@@ -24,20 +24,20 @@ TEST(Opinion, Sketches_tell_rounding_from_a_real_difference_even_in_a_single_col
         near[i] = gradient[i] + static_cast<float>(0.01 * random.normal());
         far[i] = gradient[i] + static_cast<float>(0.08 * random.normal());
       }
-      const Opinion own = answer_with(gradient).opinion;
-      EXPECT_NE(own.hash, answer_with(near).opinion.hash);
-      EXPECT_FALSE(are_far_apart(own, answer_with(near).opinion));
-      EXPECT_TRUE(are_far_apart(own, answer_with(far).opinion));
+      const ResultDigest own = answer_with(gradient).digest;
+      EXPECT_NE(own.hash, answer_with(near).digest.hash);
+      EXPECT_FALSE(are_far_apart(own, answer_with(near).digest));
+      EXPECT_TRUE(are_far_apart(own, answer_with(far).digest));
     }
   }
 }
 
-TEST(Opinion, A_result_that_is_not_finite_is_far_only_from_one_that_is) {
+TEST(ResultDigest, A_result_that_is_not_finite_is_far_only_from_one_that_is) {
   const AuditAnswer finite = answer_with({1, -2}), nan = answer_with({1, NAN});
   EXPECT_EQ(finite.largest, std::vector<Exponent>{127 + 3});
   EXPECT_EQ(nan.largest, std::vector{kNotFinite});
-  EXPECT_TRUE(are_far_apart(finite.opinion, nan.opinion));
-  EXPECT_FALSE(are_far_apart(answer_with({INFINITY, 5}).opinion, nan.opinion));
+  EXPECT_TRUE(are_far_apart(finite.digest, nan.digest));
+  EXPECT_FALSE(are_far_apart(answer_with({INFINITY, 5}).digest, nan.digest));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "hemiola/runtime/steps/step_meeting.h"
+#include "hemiola/runtime/steps/arrivals.h"
 
 #include <fmt/format.h>
 
@@ -7,11 +7,11 @@
 
 namespace hemiola::runtime {
 
-void StepMeeting::set_model_aside() {
+void Arrivals::set_model_aside() {
   if (checks_finiteness() && has_stepped() && !set_aside_) set_aside_ = model_.hashes();
 }
 
-StepMeeting::Check StepMeeting::check_in(uint64_t generation) const {
+Arrivals::Check Arrivals::check_in(uint64_t generation) const {
   if (!has_peers_) return Check::none;
   const bool is_step = model_.micro_batches() > 0;
   if (is_step && (is_check_due() || generation != generation_of_last_step_)) return Check::repair;
@@ -19,7 +19,7 @@ StepMeeting::Check StepMeeting::check_in(uint64_t generation) const {
   return next_;
 }
 
-steps::Arrival StepMeeting::arrival(uint64_t generation) const {
+steps::Arrival Arrivals::arrival(uint64_t generation) const {
   steps::Arrival arrival{position_.pass(), model_.steps_done(), model_.micro_batches()};
   if (const Check check = check_in(generation); check != Check::none) {
     // After the loop the program may have changed its model, which a repair would undo.
@@ -39,7 +39,7 @@ steps::Arrival StepMeeting::arrival(uint64_t generation) const {
   return arrival;
 }
 
-bool StepMeeting::meet(WorkerGeneration& generation, bool wants_pause) {
+bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   using Answer = steps::Arrive::Answer;
   const std::tuple here(generation.node.number, position_.pass(), model_.steps_done());
   if (!model_.exists() || std::exchange(met_at_, here) == here) return true;
@@ -74,7 +74,7 @@ bool StepMeeting::meet(WorkerGeneration& generation, bool wants_pause) {
   return true;
 }
 
-void StepMeeting::on_proceed(const steps::Arrival& arrival, bool has_loaded, uint64_t generation) {
+void Arrivals::on_proceed(const steps::Arrival& arrival, bool has_loaded, uint64_t generation) {
   if (!has_peers_) proven_hash_ = 0;
   if (arrival.model && !has_loaded && (proven_hash_ != 0 || has_stepped())) {
     proven_hash_ = arrival.model->hash;

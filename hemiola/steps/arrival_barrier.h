@@ -29,10 +29,10 @@
 
 namespace hemiola::steps {
 
-class Meeting {
+class ArrivalBarrier {
  public:
   // The methods identify nodes by rank. `jury` must outlive this.
-  explicit Meeting(Jury& jury) : jury_(jury) {}
+  explicit ArrivalBarrier(Jury& jury) : jury_(jury) {}
 
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
   bool all_have_model() const { return need_state_.empty(); }
@@ -41,7 +41,7 @@ class Meeting {
     NodeId junior;
     std::string why;
   };
-  // After a mismatch the meeting cannot go on in this generation.
+  // After a mismatch nobody proceeds in this generation.
   std::optional<Mismatch> on_arrival(NodeId node, const Arrival& arrival);
   void on_state_received(NodeId node);
   // Returns the nodes that may now proceed, and requests a state transfer if one is needed.
@@ -72,7 +72,7 @@ class Meeting {
   // At the current position.
   std::optional<Arrival> position_;
   NodeId most_senior_;
-  Opinions models_;
+  ResultDigests models_;
   std::map<NodeId, uint64_t> hashes_of_rest_;
   Repair repair_ = Repair::none;
   std::vector<NodeId> waiting_;  // they have arrived, and may not proceed yet

@@ -1,4 +1,4 @@
-#include "hemiola/steps/meeting.h"
+#include "hemiola/steps/arrival_barrier.h"
 
 #include <fmt/format.h>
 
@@ -30,7 +30,8 @@ bool arrivals_match(const Arrival& a, const Arrival& b) {
 
 }  // namespace
 
-std::optional<Meeting::Mismatch> Meeting::on_arrival(NodeId node, const Arrival& arrival) {
+std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
+                                                                   const Arrival& arrival) {
   if (position_ && !arrivals_match(arrival, *position_)) {
     return Mismatch{std::max(node, most_senior_),
                     fmt::format("{} has reached {}, but {} has reached {}; all nodes "
@@ -54,24 +55,24 @@ std::optional<Meeting::Mismatch> Meeting::on_arrival(NodeId node, const Arrival&
   return {};
 }
 
-void Meeting::on_state_received(NodeId node) {
+void ArrivalBarrier::on_state_received(NodeId node) {
   need_state_.erase(node);
   if (need_state_.empty()) donor_.reset();
 }
 
-void Meeting::request_transfer(NodeId donor, Outbox& out) {
+void ArrivalBarrier::request_transfer(NodeId donor, Outbox& out) {
   donor_ = donor;
   out.send(donor, Kind::send_state,
            encode(SendState{++transfers_, {need_state_.begin(), need_state_.end()}}));
 }
 
-uint64_t Meeting::hash_of(NodeId node) const {
+uint64_t ArrivalBarrier::hash_of(NodeId node) const {
   return mix(models_.at(node).hash, hashes_of_rest_.at(node));
 }
 
 // A tie goes to the node with the lowest rank. Before the first step that node always wins, because
 // it may be the only one that has loaded pretrained weights.
-NodeId Meeting::elect_model() const {
+NodeId ArrivalBarrier::elect_model() const {
   if (position_->steps_done == 0) return models_.begin()->first;
   std::set<NodeId> all;
   std::map<uint64_t, std::set<NodeId>> holders;
@@ -80,14 +81,14 @@ NodeId Meeting::elect_model() const {
                           [&](NodeId node) { return jury_.votes_of(holders[hash_of(node)], all); });
 }
 
-void Meeting::compare_models(Outbox& out) {
+void ArrivalBarrier::compare_models(Outbox& out) {
   const auto is_like_first = [&](const auto& entry) {
     return hash_of(entry.first) == hash_of(models_.begin()->first);
   };
   if (std::ranges::all_of(models_, is_like_first)) return;
   const uint64_t steps = position_->steps_done;
   const auto verdict = jury_.vote(models_, [&](NodeId a, NodeId b) {
-    const Opinion &of_a = models_.at(a), &of_b = models_.at(b);
+    const ResultDigest &of_a = models_.at(a), &of_b = models_.at(b);
     // Before the first step, models differ simply because their initial values were random.
     return steps > 0 && of_a.hash != of_b.hash && hashes_of_rest_.at(a) == hashes_of_rest_.at(b) &&
            (are_proven_alike(of_a, of_b) || are_far_apart(of_a, of_b));
@@ -116,7 +117,7 @@ void Meeting::compare_models(Outbox& out) {
   request_transfer(donor, out);
 }
 
-std::vector<NodeId> Meeting::take_released(Outbox& out) {
+std::vector<NodeId> ArrivalBarrier::take_released(Outbox& out) {
   if (waiting_.empty()) return {};
   if (!need_state_.empty() && !donor_) request_transfer(waiting_.front(), out);
   const bool all_have_arrived = released_ + waiting_.size() == jury_.nodes();
@@ -135,7 +136,7 @@ std::vector<NodeId> Meeting::take_released(Outbox& out) {
   return released;
 }
 
-void Meeting::end() {
+void ArrivalBarrier::end() {
   position_.reset();
   released_ = 0;
   models_.clear();

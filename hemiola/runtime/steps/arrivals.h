@@ -1,4 +1,4 @@
-// The program's side of steps/meeting.h.
+// The program's side of steps/arrival_barrier.h.
 //
 // Models are compared and repaired every `check_every` steps, and in the first step of a
 // generation. They are also compared in the first operation after a step that may use them, which
@@ -14,9 +14,9 @@
 
 namespace hemiola::runtime {
 
-class StepMeeting {
+class Arrivals {
  public:
-  StepMeeting(const PositionTracker& position, ProgramModel& model, BorrowedReplicas& replicas)
+  Arrivals(const PositionTracker& position, ProgramModel& model, BorrowedReplicas& replicas)
       : position_(position), model_(model), replicas_(replicas) {}
 
   // Announces the current step or collective operation, once in each generation, and gives or loads
@@ -44,7 +44,7 @@ class StepMeeting {
   ProgramModel& model_;
   BorrowedReplicas& replicas_;
   std::optional<std::tuple<uint64_t, uint32_t, uint64_t>> met_at_;  // generation, pass, steps
-  bool has_peers_ = false;                                          // at that meeting
+  bool has_peers_ = false;                                          // at that arrival
   Check next_ = Check::repair;
   std::optional<uint64_t> compared_after_;  // steps
   uint64_t generation_of_last_step_ = 0;
