@@ -92,8 +92,8 @@ std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyFormat::read
 using HeartbeatFormat =
     WireFormat<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
                &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
-               &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::waited,
-               &Heartbeat::links, &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
+               &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::links,
+               &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
                &Heartbeat::opens_all_links, &Heartbeat::awaited_sum, &Heartbeat::activities>;
 Bytes Heartbeat::encode() const { return HeartbeatFormat::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) {

@@ -106,8 +106,6 @@ struct Heartbeat {
   uint64_t instance = 0;
   bool shutting_down = false;  // the job is stopping early, so no more blocks are assigned
   bool is_loading_data = false;
-  // The mean over the sender's workers of the total time that they have been blocked.
-  Duration waited;
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did

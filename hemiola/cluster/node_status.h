@@ -28,10 +28,6 @@ class NodeStatus {
     }
   }
 
-  // By node: the total time spent waiting for others, averaged over the node's workers.
-  const std::map<NodeId, Duration>& waited() const { return waited_; }
-  void set_waited(NodeId node, Duration waited) { waited_[node] = waited; }
-
   void set_activities(NodeId node, Activities activities) { activities_[node] = activities; }
   Activities activities_in(const Membership& membership) const {
     if (membership.rank_of(options_.self) != 0u) return leader_status_.activities;
@@ -63,14 +59,12 @@ class NodeStatus {
     heartbeat.number = ++heartbeats_;
     heartbeat.instance = options_.instance;
     heartbeat.is_loading_data = is_loading();
-    heartbeat.waited = waited_[options_.self];
     return heartbeat;
   }
 
  private:
   const ClusterOptions& options_;
   std::set<NodeId> loading_;
-  std::map<NodeId, Duration> waited_;
   std::map<NodeId, Activities> activities_;
   Heartbeat leader_status_;
   Instant leader_status_time_;

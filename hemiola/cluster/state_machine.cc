@@ -223,7 +223,6 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
     out.send(from, Kind::heartbeat, answer.encode());
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
-  status_.set_waited(from, heartbeat.waited);
   status_.set_activities(from, heartbeat.activities);
   status_.set_loading(from, heartbeat.is_loading_data);
   if (coordinates() && generation == membership_.generation) {
@@ -384,15 +383,6 @@ void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& o
   }
   phase_ = Phase::over;
   calls_.drop_pending();
-}
-
-std::map<NodeId, Duration> ClusterStateMachine::waited() const {
-  std::map<NodeId, Duration> members;
-  if (phase_ != Phase::running || leader() != options_.self || defers_departures_) return members;
-  for (const auto& [node, time] : status_.waited()) {
-    if (membership_.rank_of(node)) members[node] = time;
-  }
-  return members;
 }
 
 void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {

@@ -95,10 +95,6 @@ class ClusterStateMachine : public StateMachine {
   // The allowance depends on the size of the model, and so is not known at first.
   void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
   void set_replacement_time(Duration time) { options_.replacement_time = time; }
-  // Sets Heartbeat::waited.
-  void set_waited(Duration own) { status_.set_waited(options_.self, own); }
-  // Empty unless this node is the leader and the workers are running with the model.
-  std::map<NodeId, Duration> waited() const;
   // On the leader: whether the job has been asked to stop.
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
   // While this is set on the leader, nodes that ask to leave have to wait.

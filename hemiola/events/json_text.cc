@@ -160,8 +160,11 @@ Json::Object event_json(const MachineJudged& e) {
           {"text", e.text}};
 }
 
-Json::Object event_json(const CommunicationBound& e) {
-  return {{"event", "communication_bound"}, {"share", e.share}, {"scheme_to_try", e.scheme_to_try}};
+Json::Object event_json(const BottleneckFound& e) {
+  return {{"event", "bottleneck_found"},
+          {"cause", e.cause},
+          {"node", e.node ? Json(*e.node) : Json()},
+          {"text", e.text}};
 }
 
 Json::Object event_json(const StopRequested&) {

@@ -1,7 +1,6 @@
 // Prints events for people: plain lines everywhere, and on a terminal also one status line that is
 // redrawn in place.
 
-#include <fmt/format.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -82,9 +81,8 @@ class TerminalPrinter {
 
   void operator()(const TextOutput& event) { print(replace_control_characters(event.text)); }
   void operator()(const MachineJudged& event) { (*this)(LogMessage{Level::warning, event.text}); }
-  void operator()(const CommunicationBound& event) {
-    print(fmt::format("every node spends at least {:.0f} % of its time communicating; {}\n",
-                      100 * event.share, event.advice));
+  void operator()(const BottleneckFound& event) {
+    print("advice:  " + replace_control_characters(event.text) + "\n");
   }
   void operator()(const ActivityEnded&) {
     ticker_.reset();

@@ -129,7 +129,6 @@ void NodeRecorder::read_meters(Instant now, ProcessUsage& usage) {
   process.step_times = {};
   process.fetch_seconds = 0;
   std::map<std::pair<TableId, Key>, double> hot_rows;
-  int64_t blocked_ns = 0;
   for (size_t w = 0; w < meters_.size(); ++w) {
     meters_[w].set_resolution(seconds(process.interval_seconds));
     const WorkerMeter::Reading reading = meters_[w].take(now);
@@ -138,9 +137,7 @@ void NodeRecorder::read_meters(Instant now, ProcessUsage& usage) {
     process.step_times.add(reading.step_times);
     process.fetch_seconds += reading.fetch_seconds;
     for (const auto& row : reading.hot_rows) hot_rows[{row.table, row.key}] += row.seconds;
-    blocked_ns += reading.blocked.ns;
   }
-  blocked_ = Duration{blocked_ns / std::ssize(meters_)};
   // A suspension within a step is noticed by both the worker's meter and the tracer, so their
   // figures must not be added.
   StepTimes& times = process.step_times;

@@ -86,8 +86,6 @@ class NodeRecorder {
     bool update_is_whole = false;  // everything has changed, so `whole` also serves as the update
   };
   Serialized take_serialized(bool wants_whole, bool wants_update);
-  // The workers' mean time of communicating and waiting, as of the last measure().
-  Duration blocked() const { return blocked_; }
 
  private:
   // A `metric` is the loss or a metric of an epoch, and a `plotted_metric` comes from the program.
@@ -122,7 +120,6 @@ class NodeRecorder {
   double cpu_seconds_ = 0;  // when the resources were last read
   // The number of suspensions, and the longest in seconds.
   double suspensions_ = 0, longest_suspension_ = 0;
-  Duration blocked_;
 
   std::mutex mutex_;  // guards all that follows
   ProcessRecorder own_;

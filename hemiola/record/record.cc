@@ -98,28 +98,28 @@ void MetricPoint::add(const MetricPoint& other) {
   value = value * (1 - weight) + other.value * weight;
 }
 
-void Peer::add(const Peer& other) {
+void Peer::add(const Peer& other, double factor) {
   if (messages_received == 0) {
     latency = other.latency;
   } else if (other.messages_received > 0) {
     latency = std::min(latency, other.latency);
   }
-  waited_seconds += other.waited_seconds;
-  bytes_received += other.bytes_received;
-  messages_received += other.messages_received;
-  transfer_seconds += other.transfer_seconds;
-  transfer_bytes += other.transfer_bytes;
+  waited_seconds += factor * other.waited_seconds;
+  bytes_received += factor * other.bytes_received;
+  messages_received += factor * other.messages_received;
+  transfer_seconds += factor * other.transfer_seconds;
+  transfer_bytes += factor * other.transfer_bytes;
 }
 
-void StepTimes::add(const StepTimes& other) {
-  examples += other.examples;
-  seconds += other.seconds;
-  batches += other.batches;
-  optimizer_steps += other.optimizer_steps;
-  optimizer_seconds += other.optimizer_seconds;
+void StepTimes::add(const StepTimes& other, double factor) {
+  examples += factor * other.examples;
+  seconds += factor * other.seconds;
+  batches += factor * other.batches;
+  optimizer_steps += factor * other.optimizer_steps;
+  optimizer_seconds += factor * other.optimizer_seconds;
   micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
-  blocks += other.blocks;
-  stalls += other.stalls;
+  blocks += factor * other.blocks;
+  stalls += factor * other.stalls;
   longest_stall = std::max(longest_stall, other.longest_stall);
   if (samples.empty()) samples = other.samples;
 }

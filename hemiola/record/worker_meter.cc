@@ -99,7 +99,6 @@ Duration WorkerMeter::end_call(Instant now, const std::optional<Cause>& cause) {
   const Instant released = cause ? std::clamp(cause->time, began, now) : began;
   if (cause) add_time(began, released, Activity::waiting, cause->node);
   add_time(released, now, Activity::communicating);
-  reading_.blocked = reading_.blocked + (now - began);
   activity_began_ = counted_until_ = now;
   return now - began;
 }
@@ -205,7 +204,6 @@ WorkerMeter::Reading WorkerMeter::take(Instant now) {
   Reading reading = reading_;
   reading.spans = std::move(spans);
   reading_.row_reads = {};
-  if (is_in_call_) reading.blocked = reading.blocked + (counted_until_ - activity_began_);
   return reading;
 }
 

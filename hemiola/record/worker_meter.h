@@ -36,7 +36,6 @@ class WorkerMeter {
     // An estimate of which rows, at most 8, have blocked the worker longest.
     std::vector<BlockingRow> hot_rows;
     double fetch_seconds = 0;  // the time for which any row has blocked it, in hot_rows or not
-    Duration blocked;  // the time spent communicating and waiting, for rows or anything else
   };
 
   // The first use of this method starts the measurement. Returns the previous activity.

@@ -138,12 +138,12 @@ struct WaitingForDiskSpace {
   double seconds = 0;  // how long it waits at most (the setting cluster.patience_s)
 };
 
-// Every node has spent more than half of its time waiting for messages, over a period of at least
-// 10 seconds. This event is emitted at most once.
-struct CommunicationBound {
-  double share = 0;           // the fraction of time spent waiting, on the node that waited least
-  std::string scheme_to_try;  // one that sends less; empty if there is none
-  std::string advice;         // for people
+// Something has been holding the job back for at least 10 seconds. The leader emits this event once
+// for each cause and node. These two are as in ReportWritten.
+struct BottleneckFound {
+  std::string cause;
+  std::optional<uint32_t> node;
+  std::string text;  // for people: the finding, and what to try
 };
 
 // This process was asked to stop, for example with Ctrl-C, and has begun to shut down gracefully.
@@ -197,7 +197,7 @@ struct TextOutput {
 using RunEvent =
     std::variant<RunStarted, Progress, EpochFinished, MetricsPlotted, NodesChanged, MachineJudged,
                  ActivityStarted, ActivityEnded, ModelSaved, CheckpointSaved, NodeKilled,
-                 WaitingForDiskSpace, CommunicationBound, StopRequested, ReportWritten, RunFinished,
+                 WaitingForDiskSpace, BottleneckFound, StopRequested, ReportWritten, RunFinished,
                  RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;

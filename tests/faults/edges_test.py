@@ -303,11 +303,9 @@ def test_tasks_started_by_skypilot_or_kubeflow_train_together(hemiola, scheduler
 
 # ---- the terminal
 
-def test_a_stalling_node_is_reported_with_the_waiting_nodes_and_their_waiting_time(hemiola):
-    log = hemiola.folder / "log"
-    with log.open("w") as out:
-        run = hemiola.start("train", hemiola.job, *RATINGS, *STALL_1MS, "--nodes=3",
-                            "sync.scheme=ssp(3)", "train.epochs=100000", stdout=out)
+def test_a_stalling_node_is_reported_during_the_run(hemiola):
+    run = hemiola.start("train", hemiola.job, *RATINGS, *STALL_1MS, "--nodes=3", EVENTS,
+                        "sync.scheme=ssp(3)", "train.epochs=100000", stdout=subprocess.DEVNULL)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 10, while_running=[run])
         slow = nodes_of(run.pid)[2]
@@ -318,11 +316,10 @@ def test_a_stalling_node_is_reported_with_the_waiting_nodes_and_their_waiting_ti
             time.sleep(0.8)
             os.kill(slow, signal.SIGCONT)
             time.sleep(0.2)
-            return re.search(r"node 2 is slowing the job down: "
-                             r"nodes 0 and 1 waited \d+ % of the last",
-                             log.read_text())
+            return hemiola.events("bottleneck_found")
 
         wait_until(stall_and_see_report, while_running=[run])
+        assert hemiola.events("bottleneck_found")[0]["node"] == 2
     finally:
         kill_and_wait(run)
 

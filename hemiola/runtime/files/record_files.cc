@@ -34,6 +34,10 @@ std::optional<record::RunRecord> record_in(const std::string& folder) {
   }
 }
 
+std::string cause_of(const record::Finding& finding) {
+  return std::string(record::kBottleneckNames[static_cast<size_t>(finding.cause)]);
+}
+
 record::RunFacts facts_of(const EngineConfig& config, const Declarations& declared) {
   record::RunFacts facts{.job = config.name,
                          .scheme = scheme_text(config, declared),
@@ -116,7 +120,10 @@ std::optional<record::RunRecord> RecordFiles::write_record() {
 void RecordFiles::write_now() {
   const std::lock_guard lock(mutex_);
   try {
-    if (!has_ended_) write_record();
+    std::optional<record::RunRecord> run = has_ended_ ? std::nullopt : write_record();
+    if (const auto found = run ? live_diagnosis_.observe(std::move(*run)) : std::nullopt)
+      events_.emit(
+          BottleneckFound{cause_of(*found), found->node, found->sentence + " " + found->advice});
   } catch (const std::exception& error) {
     events_.log(Level::info, error.what());
   }
@@ -153,10 +160,8 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
     for (const record::MachineFacts& machine : facts_.machines) {
       if (!machine.problem.empty()) lines.push_back(machine.problem + ".");
     }
-    events_.emit(
-        ReportWritten{fmt::format("{}/{}", folder_, record::kReportFile),
-                      std::string(record::kBottleneckNames[static_cast<size_t>(first.cause)]),
-                      first.node, first.sentence, lines});
+    events_.emit(ReportWritten{fmt::format("{}/{}", folder_, record::kReportFile), cause_of(first),
+                               first.node, first.sentence, lines});
   } catch (const std::exception& error) {
     // If the run has failed, this is not a warning, so that the user sees only the run's own error.
     const bool has_failed =

@@ -13,6 +13,7 @@
 
 #include "hemiola/events.h"
 #include "hemiola/events/summary.h"
+#include "hemiola/record/live_diagnosis.h"
 #include "hemiola/record/node_recorder.h"
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/worker/declarations.h"
@@ -33,6 +34,7 @@ class RecordFiles {
   void keep_finished_record(bool keeps) { keeps_record_ = keeps && has_finished_record_; }
   // Starts to write the record if the next periodic write is due. It does not block.
   void write_soon();
+  // It may emit BottleneckFound.
   void write_now();
   // These write both files, emit ReportWritten and disable further writes. write_failure() does
   // nothing before training has begun.
@@ -64,6 +66,7 @@ class RecordFiles {
 
   std::mutex mutex_;  // guards the files, and the following
   record::RunFacts facts_;
+  record::LiveDiagnosis live_diagnosis_;
   uint64_t known_fingerprint_ = 0;  // of record.json, when this node last read or wrote it
   bool has_written_ = false;
   bool has_ended_ = false;

@@ -176,7 +176,7 @@ void RealNode::connect() {
 
   auto core = std::make_unique<NodeCore>(place_.self);
   core_ = core.get();
-  auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events, *node_->recorder());
+  auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events);
   cluster_ = watched.get();
   cluster_->reports_stop_request = !supervisor_;
   cluster_->on_blocked = [this](BlockedJob blocked) {
@@ -342,15 +342,11 @@ void RealNode::on_ready(const std::exception* failure) {
                   {.flags = located_run_->flags,
                    .joins_later = place_.joins_later,
                    .sending_store = spans_machines() ? sending_store_ : nullptr,
-                   .before_summary = [this] { cluster_->reports_stragglers = false; },
                    .host = {std::bind_front(&net::ThreadPool::run,
                                             std::make_shared<net::ThreadPool>(usable_cores())),
                             is_alone() ? nullptr : std::make_shared<net::MemoryFile>()},
                    .expected_roster = std::move(roster)});
-    const Scheme& scheme = *setup_.engine().sync.scheme;
-    const auto& steps = node_->declared().exact_steps();
-    cluster_->sync_method = {steps.has_value(), scheme.average, scheme.staleness.bounded(),
-                             steps && steps->bits > 0, steps && !steps->tables.empty()};
+    cluster_->has_exact_steps = node_->declared().exact_steps().has_value();
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
     cluster_->state_bytes = node_->declared().state_bytes(setup_.engine().cluster.nodes);

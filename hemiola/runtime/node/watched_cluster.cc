@@ -20,7 +20,6 @@ uint64_t position_bytes_in(const Event& event) {
 }  // namespace
 
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
-  if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
   if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
     update_busy_allowance();
     start_seconds_ = process_age();
@@ -49,7 +48,7 @@ void WatchedCluster::note_members(const std::vector<Member>& members) {
 // A replacement would start as slowly as this process has.
 void WatchedCluster::update_replacement_time() {
   if (start_seconds_ == 0) return;  // it is not prepared yet
-  const ReplacementCost cost{start_seconds_, state_bytes, sync_method.has_exact_steps};
+  const ReplacementCost cost{start_seconds_, state_bytes, has_exact_steps};
   set_replacement_time(replacement_time(cost, current_members_, min_nodes_));
 }
 
@@ -68,21 +67,6 @@ void WatchedCluster::update_busy_allowance() {
   const uint64_t whole_seconds =
       averaged_values / kValuesPerSecond + largest_position_ / kStateBytesPerSecond;
   set_busy_allowance(seconds(static_cast<double>(whole_seconds)));
-}
-
-void WatchedCluster::sample_waits(Instant now) {
-  const Duration mean = std::max(last_mean_, recorder_.blocked());
-  // A late timer means that this process was suspended, which must not count as waiting for others.
-  if (now - last_sample_ < heartbeat_ + heartbeat_) counted_ = counted_ + (mean - last_mean_);
-  last_mean_ = mean, last_sample_ = now;
-  set_waited(counted_);
-  if (!reports_stragglers) return;
-  // In steps, the node that waits least is only the one with the most work.
-  const auto line = sync_method.has_exact_steps ? std::nullopt : stragglers_.observe(waited(), now);
-  if (line) events_.text(*line + "\n");
-  if (const auto share = communication_.observe(waited(), now)) {
-    events_.emit(advise_on_communication(*share, sync_method));
-  }
 }
 
 void WatchedCluster::report_stall(const std::string& line, Outbox&) {

@@ -112,7 +112,7 @@ struct Peer {
   double transfer_seconds = 0;
   double transfer_bytes = 0;
 
-  void add(const Peer& other);
+  void add(const Peer& other, double factor = 1);
 };
 
 // How long the computing took in the steps of a process, without the time spent in calls to
@@ -137,7 +137,7 @@ struct StepTimes {
   double longest_stall = 0;  // in seconds
 
   // Adds the totals. The samples of `other` are taken only if this object has none.
-  void add(const StepTimes& other);
+  void add(const StepTimes& other, double factor = 1);
 };
 
 // A row of a parameter table for which workers were often blocked.
