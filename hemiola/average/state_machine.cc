@@ -124,7 +124,8 @@ void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
 void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
   const WorkerId worker = call.worker;
   ReplicaGroup::State& state = replica_group_.state(worker);
-  state.since = state.warned_at = now;
+  state.since = now;
+  state.is_wait_logged = false;
   if (!strategy_ && call.op != AverageOp::mean) return out.complete(call);
   switch (call.op) {
     case AverageOp::step:
@@ -336,8 +337,8 @@ void AverageStateMachine::end_mean(Outbox& out) {
 void AverageStateMachine::warn_of_long_waits(Instant now, Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!state.step || now - state.warned_at < kLongWait) continue;
-    state.warned_at = now;
+    if (!state.step || now - state.since < kLongWait || std::exchange(state.is_wait_logged, true))
+      continue;
     out.log(Level::warning,
             fmt::format("worker {} has waited {:.0f} s for {} to average with", w.value,
                         (now - state.since).seconds(), strategy_->waits_for(w)));

@@ -90,7 +90,6 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant c
   if (is_ending()) return;
   phase_ = Phase::connecting;
   phase_since_ = now;
-  logged_wait_ = {};
   ready_.clear();
   need_leavers_.clear();
   dismissed_.clear();
@@ -220,7 +219,7 @@ void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox&
     return on_failed(protocol_error(from, "a completion message for another node's worker"),
                      options_.self, now, out);
   }
-  if (!work_.on_finished(worker, now)) return;
+  if (!work_.on_finished(worker)) return;
   if (membership_.nodes() < options_.min_nodes)
     return end_after_removal(membership_.nodes(), now, out);
   end(Result::succeeded, shutdown_reason_.empty() ? "all workers are done" : shutdown_reason_, now,
@@ -263,6 +262,7 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
 
 void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading,
                           std::optional<Instant> all_heard) {
+  log_long_wait(awaited(loading), now, out);
   const Duration in_phase = now - phase_since_;
   const auto unready_nodes = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
   const bool any_loading =
@@ -271,7 +271,7 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
   if (phase_ == Phase::gathering && early_failure_) {
     end_after_early_failure(now, out);
   } else if (phase_ == Phase::gathering && !planner_.is_pending()) {
-    if (in_phase < options_.join_timeout) return log_absent(now, out);
+    if (in_phase < options_.join_timeout) return;
     end(Result::retryable, judge_absence(absent(), options_).reason, now, out);
   } else if (phase_ == Phase::connecting &&
              now - std::max(phase_since_, excused_until_) >= options_.join_timeout) {
@@ -280,8 +280,6 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
     // It is not known which of these nodes holds up the others, so the newest one is removed.
     phase_since_ = now;
     if (unready_nodes.back() != options_.self) remove(unready_nodes.back(), reason, now, out);
-  } else if (phase_ == Phase::connecting) {
-    log_unready(loading, now, out);
   } else if (phase_ == Phase::ending && in_phase >= options_.end_wait) {
     return end_own_node(out);
   } else if (phase_ == Phase::ending) {
@@ -337,11 +335,10 @@ void Coordinator::end_own_node(Outbox& out) {
   out.send(options_.self, Kind::end, end_message_);
 }
 
-Heartbeat Coordinator::waits(Instant now) const {
+Heartbeat Coordinator::status(Instant now) const {
   Heartbeat heartbeat;
   heartbeat.elapsed = elapsed(now);
   heartbeat.shutting_down = !shutdown_reason_.empty();
-  if (phase_ == Phase::running) work_.describe_waits(heartbeat, now);
   return heartbeat;
 }
 

@@ -105,7 +105,7 @@ class Coordinator {
   bool has_removed(NodeId node) const;
   bool wants_to_join(NodeId node) const { return planner_.joining().contains(node); }
   // Returns what the leader adds to its heartbeats.
-  Heartbeat waits(Instant now) const;
+  Heartbeat status(Instant now) const;
   Duration elapsed(Instant now) const { return work_.elapsed(now); }
 
  private:
@@ -150,8 +150,10 @@ class Coordinator {
   void let_hung_node_leave(NodeId node, Instant now, Outbox& out);
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
   void end_after_early_failure(Instant now, Outbox& out);
-  void log_absent(Instant now, Outbox& out);
-  void log_unready(const std::set<NodeId>& loading, Instant now, Outbox& out);
+  // What the job is waiting for, as text. Empty if nothing.
+  std::string awaited(const std::set<NodeId>& loading) const;
+  // Logs that once, when it has been the same for ClusterOptions::log_wait.
+  void log_long_wait(std::string awaited, Instant now, Outbox& out);
   // The initial nodes that have not asked to join yet.
   std::vector<NodeId> absent() const;
   std::vector<NodeId> unready() const;
@@ -164,7 +166,8 @@ class Coordinator {
 
   Phase phase_ = Phase::gathering;
   Instant phase_since_;
-  Duration logged_wait_;  // how long this phase had lasted when waiting was last logged
+  std::string awaited_;
+  std::optional<Instant> awaited_since_;  // empty once that wait is logged
   // Time before this does not count towards the timeout for getting ready, because a member was
   // still loading its data or the membership was about to change.
   Instant excused_until_;

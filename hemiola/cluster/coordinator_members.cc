@@ -222,31 +222,32 @@ void Coordinator::end_after_early_failure(Instant now, Outbox& out) {
   }
 }
 
-void Coordinator::log_absent(Instant now, Outbox& out) {
-  const Duration waited = now - phase_since_;
-  if (waited < logged_wait_ + options_.log_wait) return;
-  logged_wait_ = waited;
-  out.log(Level::warning,
-          fmt::format("waiting {} for {}; {} of {} nodes have connected", text_of(waited),
-                      names_of(absent()), planner_.joining().size(), options_.nodes));
-}
-
-void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outbox& out) {
-  const Duration waited = now - phase_since_;
-  if (waited < logged_wait_ + options_.log_wait) return;
-  logged_wait_ = waited;
-  auto unready_nodes = unready();
-  if (unready_nodes.empty()) return;
+std::string Coordinator::awaited(const std::set<NodeId>& loading) const {
+  if (phase_ == Phase::running) return work_.awaited();
+  if (phase_ == Phase::gathering && !absent().empty()) {
+    return fmt::format("{}; {} of {} nodes have connected", names_of(absent()),
+                       planner_.joining().size(), options_.nodes);
+  }
+  auto unready_nodes = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
+  if (unready_nodes.empty()) return "";
   const char* detail = " to connect to all other nodes and to get the model";
   if (std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); })) {
     std::erase_if(unready_nodes, [&](NodeId n) { return !loading.contains(n); });
     // If all nodes are still loading, none is waiting for another.
-    if (unready_nodes.size() == membership_.participants()) return;
+    if (unready_nodes.size() == membership_.participants()) return "";
     detail = unready_nodes.size() == 1 ? ", which is still loading its data"
                                        : ", which are still loading their data";
   }
+  return names_of(unready_nodes) + detail;
+}
+
+void Coordinator::log_long_wait(std::string awaited, Instant now, Outbox& out) {
+  if (awaited != awaited_) awaited_since_ = now;
+  awaited_ = std::move(awaited);
+  if (awaited_.empty() || !awaited_since_ || now - *awaited_since_ < options_.log_wait) return;
   out.log(Level::warning,
-          fmt::format("waiting {} for {}{}", text_of(waited), names_of(unready_nodes), detail));
+          fmt::format("waiting {} for {}", text_of(now - *awaited_since_), awaited_));
+  awaited_since_.reset();
 }
 
 std::vector<NodeId> Coordinator::absent() const {

@@ -259,7 +259,7 @@ TEST_F(ElasticJobTest, A_node_that_may_wait_leaves_only_when_enough_others_stay)
   all_ready({0, 1});
   wait(seconds(5));
   EXPECT_TRUE(out_.proposals.empty());
-  EXPECT_FALSE(coordinator_.waits(now_).shutting_down);
+  EXPECT_FALSE(coordinator_.status(now_).shutting_down);
   ask_to_join(2, 20);
   EXPECT_EQ(accept(), "0.10 1.11 2.20");
   all_ready({0, 1, 2});
@@ -311,7 +311,7 @@ TEST_F(ElasticJobTest, A_node_that_is_being_preempted_ends_the_job_if_too_few_wo
   start();
   send(1, Kind::ask_leave, AskLeave{}.encode());
   wait(seconds(1));
-  EXPECT_TRUE(coordinator_.waits(now_).shutting_down);
+  EXPECT_TRUE(coordinator_.status(now_).shutting_down);
 }
 
 TEST_F(ElasticJobTest, A_sum_is_not_completed_with_a_node_whose_messages_may_have_been_lost) {

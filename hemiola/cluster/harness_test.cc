@@ -48,11 +48,8 @@ std::string describe(Kind kind, const Bytes& body) {
       return "ready";
     case Kind::start:
       return "start";
-    case Kind::heartbeat: {
-      const auto m = Heartbeat::decode(body).value();
-      return "heartbeat " + std::to_string(m.number) + " [" + m.blocks_wait_for + "] [" +
-             m.reduce_waits_for + "] [" + m.finish_waits_for + "]";
-    }
+    case Kind::heartbeat:
+      return "heartbeat " + std::to_string(Heartbeat::decode(body).value().number);
     case Kind::failed: {
       const auto m = Failed::decode(body).value();
       constexpr const char* kWhat[] = {"worker",      "lost",    "silent",

@@ -90,8 +90,7 @@ Bytes Ready::encode() const { return ReadyFormat::write(*this); }
 std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyFormat::read(body); }
 
 using HeartbeatFormat =
-    WireFormat<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
-               &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
+    WireFormat<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::instance,
                &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::links,
                &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
                &Heartbeat::opens_all_links, &Heartbeat::awaited_sum, &Heartbeat::activities>;

@@ -99,10 +99,6 @@ using LinkReport = std::vector<LinkState>;
 struct Heartbeat {
   uint64_t number = 0;  // counts the sender's heartbeats
   Duration elapsed;     // from the leader: how long the job has run
-  // From the leader, as text for the user: what NextBlock, Reduce and Finish calls are waiting for.
-  std::string blocks_wait_for;
-  std::string reduce_waits_for;
-  std::string finish_waits_for;
   uint64_t instance = 0;
   bool shutting_down = false;  // the job is stopping early, so no more blocks are assigned
   bool is_loading_data = false;

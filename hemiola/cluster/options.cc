@@ -73,7 +73,7 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.say_wait_s", o.log_wait,
-        "how long a worker waits before it logs what it is waiting for")
+        "how long the job waits before the leader logs what it is waiting for")
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.patience_s", o.patience,

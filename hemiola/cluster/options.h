@@ -64,8 +64,7 @@ struct ClusterOptions {
   // A job with more nodes that survives failures is *large*: it sends fewer heartbeats
   // (heartbeat_plan.h) and opens most links on demand (peer_connections.h).
   uint32_t max_nodes_always_alert = 8;
-  Duration silence_warn = seconds(3);     // a peer's silence is logged when it is this long
-  Duration silence_repeat = seconds(10);  // the interval at which it is logged again
+  Duration silence_warn = seconds(3);  // a peer's silence is logged when it is this long
   // If the job survives failures, the runtime replaces this with OnSilence::remove.
   OnSilence on_silence = OnSilence::wait;
   // See judge_silence() in failure_detector.h.

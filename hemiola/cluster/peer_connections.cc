@@ -66,18 +66,16 @@ void PeerConnections::retry_due(Instant now, Outbox& out) {
   }
 }
 
-std::optional<PeerLost> PeerConnections::check_timeout(NodeId peer, Instant now, Outbox& out) {
+std::optional<PeerLost> PeerConnections::check_timeout(NodeId peer, Level level, Instant now,
+                                                       Outbox& out) {
   Dial& d = dials_.at(peer);
   const Duration waited = now - d.since;
   if (d.in_progress && waited >= options_.join_timeout) {
     return PeerLost{peer, d.last_error.empty() ? "no answer" : d.last_error};
   }
-  if (waited >= options_.silence_warn &&
-      (d.logged_wait == Duration{} || waited >= d.logged_wait + options_.silence_repeat)) {
-    d.logged_wait = waited;
-    out.log(Level::warning,
-            fmt::format("waiting {} for {} at {}{}", text_of(waited), name_of(peer), d.address,
-                        d.last_error.empty() ? "" : ": " + d.last_error));
+  if (waited >= options_.silence_warn && !std::exchange(d.is_logged, true)) {
+    out.log(level, fmt::format("waiting {} for {} at {}{}", text_of(waited), name_of(peer),
+                               d.address, d.last_error.empty() ? "" : ": " + d.last_error));
   }
   return std::nullopt;
 }

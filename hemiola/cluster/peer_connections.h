@@ -56,9 +56,9 @@ class PeerConnections {
   // Repeats the attempts whose pause is over.
   void retry_due(Instant now, Outbox& out);
   // Returns a failure if an attempt is under way and ClusterOptions::join_timeout has passed since
-  // dial(). Otherwise logs a warning, by default after 3 s of waiting and then every 10 s.
+  // dial(). Otherwise logs the wait once, by default after 3 s.
   // REQUIRES: is_dialling(peer).
-  std::optional<PeerLost> check_timeout(NodeId peer, Instant now, Outbox& out);
+  std::optional<PeerLost> check_timeout(NodeId peer, Level level, Instant now, Outbox& out);
 
  private:
   struct Dial {
@@ -66,7 +66,7 @@ class PeerConnections {
     Instant since;
     Instant next_attempt;  // if none is in progress
     Duration pause;        // between attempts
-    Duration logged_wait;  // how long it had waited when that was last logged
+    bool is_logged = false;
     std::string last_error;
     bool in_progress = true;
     bool has_listened = false;

@@ -69,7 +69,7 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* stored = std::get_if<MembershipStored>(&event)) {
     on_stored(stored->membership, now, out);
   } else if (auto* lost_store = std::get_if<StoreLost>(&event)) {
-    store_.on_unreachable(lost_store->why, now, out);
+    store_.on_unreachable(lost_store->why, level_of_trouble({}, now), now, out);
   } else if (auto* request = std::get_if<LeaveAsked>(&event)) {
     on_leave_requested(*request, out);
   } else if (auto* prepared = std::get_if<Prepared>(&event)) {
@@ -122,7 +122,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     coordinator_->defer_departures(defers_departures_);
     coordinator_->drain_with(node_.drain);
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
-    status_.set_leader_status(coordinator_->waits(now), now);
+    status_.set_leader_status(coordinator_->status(now), now);
     if (phase_ == Phase::running && !store_.unreachable_since()) {
       if (auto standings =
               coordinator_->judge_machines(node_.state_size(), rebalancing_.is_expected, now, out);
@@ -144,11 +144,10 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   if (phase_ == Phase::over) return;
   rebalance_if_due(now, out);
   for (const NodeId peer : connections_.dialled_peers()) {
-    if (const auto lost = connections_.check_timeout(peer, now, out))
+    if (const auto lost = connections_.check_timeout(peer, level_of_trouble(peer, now), now, out))
       on_dial_failed(*lost, now, out);
     if (phase_ == Phase::over) return;
   }
-  calls_.log_long_waits(status_.leader_status(), now, out);
   log_wait_to_join(now, out);
   report_load_failure(now, out);
   if (store_.is_membership_gone(now)) form_first_membership(now, out);
@@ -160,10 +159,10 @@ Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
   heartbeat.awaited_sum = calls_.awaited_sum();
   heartbeat.activities =
       leader() == options_.self ? status_.activities_in(membership_) : hang_detector_.activities();
-  if (!tracks_members()) return heartbeat;
   const MemberLinks& links = link_monitor_.links();
   heartbeat.links = links.report(membership_, now);
-  if (leader() != options_.self || !heartbeat_plan_.is_large(membership_)) return heartbeat;
+  if (!tracks_members() || leader() != options_.self || !heartbeat_plan_.is_large(membership_))
+    return heartbeat;
   if (phase_ == Phase::running && !(heartbeat.links.empty() && links.all_good())) {
     heartbeat_plan_.note_trouble(now);
   }
@@ -213,7 +212,7 @@ void ClusterStateMachine::send_heartbeats(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heartbeat heartbeat,
                                        Instant now, Outbox& out) {
-  if (auto line = detector_.heard(from, now)) out.log(Level::warning, *line);
+  if (auto line = detector_.heard(from, now)) out.log(silence_levels_[from], *line);
   if (tracks_members() && membership_.has(from)) {
     on_link_report(from, generation, heartbeat, now, out);
   }
@@ -242,7 +241,8 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
   if (blocked_) blocked_->since = std::min(now, blocked_->since + findings.absence);
   for (const auto& [peer, verdict] : findings.peers) {
     if (verdict.what == Silence::warn) {
-      out.log(Level::warning, verdict.reason);
+      silence_levels_[peer] = level_of_trouble(peer, now);
+      out.log(silence_levels_[peer], verdict.reason);
     } else if (options_.survives_failures && !membership_.has(peer)) {
       // A silent peer that is not a member delays nobody. The exception is node 0 before the first
       // membership, because no other node can take its place.
@@ -259,6 +259,22 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
       report_failure({Failed::What::silent, peer.value, verdict.reason}, now, out);
     }
   }
+}
+
+Level ClusterStateMachine::level_of_trouble(std::optional<NodeId> peer, Instant now) const {
+  // A node that waits to be admitted watches only the leader, as all members do.
+  if (membership_.members.empty()) return joining_.members > 1 ? Level::info : Level::warning;
+  const auto is_heard = [&](const Member& member) {
+    return member.node == options_.self ||
+           (member.node != peer &&
+            link_monitor_.links().inbound(member.node, now) == Reception::good);
+  };
+  const auto speaker = std::ranges::find_if(membership_.members, is_heard);
+  if (speaker == membership_.members.end() || speaker->node == options_.self) return Level::warning;
+  const bool is_own_link =
+      peer && membership_.has(*peer) && speaker->node == leader() &&
+      state_in(status_.leader_status().links, *peer).inbound == Reception::good;
+  return is_own_link ? Level::warning : Level::info;
 }
 
 void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outbox& out) {
@@ -339,13 +355,13 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
       return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
     }
     next.node_is_leaving = leave_request_ && !leave_request_->whole_job;
-    calls_.request_blocks(next, now, out);
+    calls_.request_blocks(next, out);
     if (!coordinates()) return;
     if (next.requests_pause) coordinator_->pause();
     if (next.trains) coordinator_->note_training(next.pass);
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
-    add_to_sum(calls_.reduce(static_cast<Reduce&>(call), now, out), now, out);
+    add_to_sum(calls_.reduce(static_cast<Reduce&>(call), out), now, out);
   } else if (call.op == ClusterOp::set_position) {
     calls_.set_position(std::move(static_cast<SetPosition&>(call).position));
     out.complete(call);
@@ -358,7 +374,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     rebalancing_.deferrals += static_cast<DeferRebalancing&>(call).begins ? 1 : -1;
     out.complete(call);
   } else {
-    calls_.finish(call, now, out);
+    calls_.finish(call, out);
   }
 }
 
@@ -411,7 +427,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     // The network layer generates an empty heartbeat while other bytes arrive from the peer,
     // because the real heartbeat may be queued behind them.
     valid = true;
-    if (auto line = detector_.heard(message.from, now)) out.log(Level::warning, *line);
+    if (auto line = detector_.heard(message.from, now))
+      out.log(silence_levels_[message.from], *line);
   } else if (message.kind == Kind::heartbeat) {
     auto heartbeat = Heartbeat::decode(message.body);
     valid = heartbeat.has_value();

@@ -135,8 +135,9 @@ class ClusterStateMachine : public StateMachine {
     std::string leader_address;
     bool requested = false;
     bool is_standby = false;
-    Instant waiting_since;  // to be admitted, or for work to start under the current membership
-    Duration logged_wait;   // how long it had waited when that was last logged
+    Instant waiting_since;  // to be admitted
+    bool is_wait_logged = false;
+    size_t members = 0;  // of the job that it wants to join, as the store has them
   };
   // How far this node has come towards starting work under the current membership.
   struct Readiness {
@@ -189,6 +190,9 @@ class ClusterStateMachine : public StateMachine {
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
   void send_heartbeats(Instant now, Outbox& out);
   void check_silent_peers(Instant now, Outbox& out);
+  // What one node notices, most others notice too. So only the most senior member that this node
+  // hears warns, unless the trouble is with a `peer` that the leader hears well.
+  Level level_of_trouble(std::optional<NodeId> peer, Instant now) const;
 
   // Joining, and changes of the membership: state_machine_membership.cc.
   void join_through(NodeId leader, const std::string& address, Instant now, Outbox& out);
@@ -256,6 +260,7 @@ class ClusterStateMachine : public StateMachine {
 
   PeerConnections connections_;
   FailureDetector detector_;
+  std::map<NodeId, Level> silence_levels_;  // at which the latest silence of a peer was logged
   HangDetector hang_detector_{options_};
   HeartbeatPlan heartbeat_plan_;
   LinkMonitor link_monitor_;

@@ -57,25 +57,23 @@ void ClusterStateMachine::send_join(Outbox& out) {
   out.send(leader(), Kind::join, join.encode());
 }
 
-// The leader does not log this wait, because its coordinator logs a more detailed message.
+// The leader logs the waits of a job that has not begun, and those after a change of the members.
 void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
-  if ((phase_ != Phase::joining && phase_ != Phase::connecting) || coordinates()) return;
-  if (phase_ == Phase::joining && joining_.is_standby) return;
-  const bool replaces_leader = phase_ == Phase::joining && leader() == options_.self;
-  if (!replaces_leader && !connections_.is_connected(leader())) return;
+  if (phase_ != Phase::joining || coordinates() || joining_.is_standby) return;
+  const bool replaces_leader = leader() == options_.self;
+  if (!replaces_leader && (joining_.members == 0 || !connections_.is_connected(leader()))) return;
   if (!status_.loading().empty()) return;  // the leader logs which nodes are still loading
   const Duration waited = now - joining_.waiting_since;
-  if (waited < joining_.logged_wait + std::max(joining_.logged_wait, options_.log_wait)) return;
-  joining_.logged_wait = waited;
-  if (replaces_leader) {
-    return out.log(Level::warning, fmt::format("waiting {} for the other nodes or the membership "
-                                               "store to drop the earlier process of {}",
-                                               text_of(waited), name_of(options_.self)));
-  }
+  if (waited < options_.log_wait || std::exchange(joining_.is_wait_logged, true)) return;
+  const std::string self = name_of(options_.self);
   out.log(Level::warning,
-          fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
-                      phase_ == Phase::joining ? "to admit " + name_of(options_.self)
-                                               : "to confirm that all nodes are ready"));
+          replaces_leader
+              ? fmt::format("waiting {} for the other nodes or the membership store to drop the "
+                            "earlier process of {}",
+                            text_of(waited), self)
+              : fmt::format("{} has waited {} to be admitted; that happens between two steps, so a "
+                            "long step, a compilation or an evaluation delays it",
+                            self, text_of(waited)));
 }
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
@@ -139,8 +137,6 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   calls_.on_membership_changed();
   sum_tree_ = SumTree(options_.self, membership_);
   phase_ = Phase::connecting;
-  joining_.waiting_since = now;
-  joining_.logged_wait = {};
   readiness_ = {};
   rebalancing_ = {};
   heartbeat_plan_.end_alert();
@@ -262,6 +258,7 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
     return on_membership(membership, now, out);  // this node has been admitted
   }
   coordinator_.reset();
+  joining_.members = membership.nodes();
   // If an earlier process of this node is the leader, its successor will admit this one.
   const Member& first = membership.members[0];
   if (first.node != options_.self) join_through(first.node, first.address, now, out);
@@ -270,6 +267,7 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
 // The store has no membership, so the nodes that are present form one, led by node 0.
 void ClusterStateMachine::form_first_membership(Instant now, Outbox& out) {
   store_.clear_absence();
+  joining_.members = 0;
   if (options_.self == NodeId{0} && !coordinator_) coordinator_.emplace(options_);
   join_through(NodeId{0}, options_.rendezvous, now, out);
 }

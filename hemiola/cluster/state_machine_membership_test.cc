@@ -136,6 +136,15 @@ TEST_F(ClusterMembership, A_node_that_cannot_connect_to_a_peer_reports_it_to_the
   for (const Notice& notice : out_.notices) EXPECT_FALSE(std::holds_alternative<JobOver>(notice));
 }
 
+TEST_F(ClusterMembership, A_joining_node_says_once_why_it_waits_and_leaves_a_silence_to_members) {
+  start_node(3);
+  link({0});
+  wait(seconds(45), {0});
+  wait(seconds(10), {});
+  EXPECT_EQ(std::ranges::count(out_.lines, Level::warning, &Outbox::Line::level), 1);
+  EXPECT_TRUE(logged("node 3 has waited 10 s to be admitted; that happens between two steps"));
+}
+
 TEST_F(ClusterMembership, A_joining_node_dials_a_long_silent_leader_again_and_then_gives_up) {
   start_node(3);
   on(PeerUp{NodeId{0}});

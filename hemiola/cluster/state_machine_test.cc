@@ -148,6 +148,42 @@ TEST(ClusterStateMachine, A_job_resumes_from_the_log_that_it_is_given_before_its
   EXPECT_EQ(begin.elapsed, seconds(5));
 }
 
+// The nodes that log warnings, once for each, while `fault` lasts and after it.
+std::string nodes_that_warn(bool survives_failures, const std::function<void(Harness&)>& fault) {
+  Harness h(4, 1);
+  for (uint32_t node = 0; node < 4; ++node) {
+    h.options(node).survives_failures = survives_failures;
+    h.options(node).on_silence = OnSilence::wait;
+  }
+  h.start_all();
+  h.advance(seconds(1));
+  h.take_log();
+  fault(h);
+  h.advance(seconds(50));
+  std::string nodes;
+  const std::string log = h.take_log();
+  for (size_t at = 0; (at = log.find(" logs warning", at + 1)) != log.npos;) nodes += log[at - 1];
+  std::ranges::sort(nodes);
+  return nodes;
+}
+
+TEST(ClusterStateMachine, One_node_warns_of_a_silence_once) {
+  for (const bool survives : {false, true}) {
+    EXPECT_EQ(nodes_that_warn(survives, [](Harness& h) { h.freeze(2); }), "0");
+    EXPECT_EQ(nodes_that_warn(survives, [](Harness& h) { h.freeze(0); }), "1");
+    EXPECT_EQ(nodes_that_warn(survives, [](Harness& h) { h.freeze(0), h.freeze(1); }), "22");
+  }
+}
+
+TEST(ClusterStateMachine, Nodes_warn_of_a_silent_link_that_the_leader_does_not_notice) {
+  const auto silence_link = [](Harness& h) {
+    h.tamper([](Envelope& message) {
+      if (message.from == NodeId{2} && message.to == NodeId{3}) message.kind = Kind::probe_echo;
+    });
+  };
+  EXPECT_EQ(nodes_that_warn(false, silence_link), "3");
+}
+
 TEST(ClusterStateMachine, A_peer_is_not_silent_while_its_link_reports_arriving_data) {
   Harness h(2, 1);
   for (const uint32_t node : {0u, 1u}) h.options(node).on_silence = OnSilence::end;

@@ -68,7 +68,7 @@ void WorkerCalls::handle(TableCall& call) {
   } else {
     flush(static_cast<FlushCall&>(call));
   }
-  waiting_.push_back({&call, context_.now, context_.now + kLongWait});
+  waiting_.push_back({&call, context_.now});
 }
 
 void WorkerCalls::flush(FlushCall& call) {
@@ -110,14 +110,14 @@ void WorkerCalls::complete_calls() {
       context_.out->complete(call);
       return true;
     }
-    if (context_.now >= waiting.next_warning) {
-      waiting.next_warning = context_.now + kLongWait;
+    if (context_.now < waiting.since + kLongWait) {
+      context_.wake_at(waiting.since + kLongWait);
+    } else if (!std::exchange(waiting.is_logged, true)) {
       context_.out->log(
           Level::warning,
           fmt::format("worker {} has waited {:.0f} s {}", call.worker.value,
                       (context_.now - waiting.since).seconds(), reason_for_waiting(call)));
     }
-    context_.wake_at(waiting.next_warning);
     return false;
   });
 }

@@ -22,14 +22,14 @@ class WorkerCalls {
   // The call is pending until complete_calls() completes it.
   void handle(TableCall& call);
   void report_delivered_clocks();
-  // Also logs a warning for every 10 s that a call has waited.
+  // Also logs one warning for a call that has waited for 10 s.
   void complete_calls();
 
  private:
   struct Waiting {
     TableCall* call = nullptr;
     Instant since;
-    Instant next_warning;
+    bool is_logged = false;
   };
   struct UnreportedClock {
     WorkerId worker;

@@ -58,7 +58,7 @@ class IsolatedNodes:
 @pytest.fixture(name="cluster")
 def isolated_nodes(hemiola):
     cluster = IsolatedNodes(hemiola, "train.epochs=2", "cluster.join_timeout_s=3",
-                            "cluster.say_wait_s=1")
+                            "cluster.say_wait_s=4")
     yield cluster
     for node in cluster.nodes:
         kill_and_wait(node)
@@ -68,9 +68,9 @@ def isolated_nodes(hemiola):
 def test_the_other_nodes_wait_for_a_node_that_loads_its_data_slowly(cluster, slow):
     file = SlowFile(cluster.folders[slow])
     cluster.start()
-    # There is one warning a second, so five of them outlast the timeout for joining.
-    wait_until(lambda: len(cluster.runners[0].events("log")) >= 5, while_running=cluster.nodes)
-    assert f"for node {slow}, which is still loading its data" in cluster.stderr(0)
+    # The warning comes after the timeout for joining.
+    wait_until(lambda: f"for node {slow}, which is still loading its data" in cluster.stderr(0),
+               while_running=cluster.nodes)
     file.feed()
     assert cluster.exit_codes() == [0, 0], cluster.stderr(0) + cluster.stderr(1)
 

@@ -90,7 +90,7 @@ class ReplicaGroup {
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;
-    Instant warned_at;  // the last warning of a wait of 10 s or more; at first `since`
+    bool is_wait_logged = false;  // of the one that began at `since`
 
     // Whether the values include everything that the worker has trained.
     bool has_all_changes() const { return idle || (step && is_collected); }

@@ -30,8 +30,7 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
   if (o.on_silence == OnSilence::end && silence >= o.silence_limit) {
     return {Silence::failed, description};
   }
-  const bool is_first_warning = history.logged_silence == Duration{};
-  if (!is_first_warning && silence < history.logged_silence + o.silence_repeat) return {};
+  if (history.is_silence_logged) return {};
   return {Silence::warn, description + ": waiting for it"};
 }
 
@@ -66,7 +65,7 @@ std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
   const Duration decayed{before.longest.ns * (100 - kDecayPercent) / 100};
   at->second = {now, {}, std::max(now - before.heard, decayed)};
   if (before.expected == Expectation::answer) at->second.expected = Expectation::nothing;
-  if (before.logged_silence == Duration{}) return std::nullopt;
+  if (!before.is_silence_logged) return std::nullopt;
   return name_of(peer) + " is responding again after " + text_of(now - before.heard);
 }
 
@@ -93,13 +92,13 @@ FailureDetector::Findings FailureDetector::judge(Instant now) {
       history.expected_since = std::min(now, history.expected_since + findings.absence);
     }
     if (gap >= options_.silence_warn + options_.busy_allowance) {
-      findings.stall_warning = "this node was stalled for " + text_of(gap);
+      findings.stall_warning = name_of(options_.self) + " was stalled for " + text_of(gap);
     }
   }
   for (auto& [peer, history] : peers_) {
     SilenceVerdict verdict = judge_silence(peer, history, now, options_);
     if (verdict.what == Silence::none) continue;
-    history.logged_silence = now - history.heard;
+    history.is_silence_logged = true;
     findings.peers.push_back({peer, std::move(verdict)});
   }
   return findings;

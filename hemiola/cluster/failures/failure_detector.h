@@ -24,8 +24,7 @@ enum class Expectation : uint8_t {
 
 struct PeerHistory {
   Instant heard;  // when it was last heard, or the connection to it was established
-  // How long it had been silent at the last warning; 0: no warning since it was heard.
-  Duration logged_silence;
+  bool is_silence_logged = false;  // since it was heard
   Duration longest;  // the longest gap between its heartbeats; shrinks by 2 % with each one
   Expectation expected = Expectation::heartbeats;
   Instant expected_since;  // when `expected` was set; silence before then does not count

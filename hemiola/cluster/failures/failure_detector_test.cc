@@ -39,23 +39,20 @@ TEST(FailureDetector, A_short_silence_causes_no_warning) {
   EXPECT_EQ(judge_silence(kPeer, {at(10), {}}, at(12.9), o).what, Silence::none);
 }
 
-TEST(FailureDetector, A_silence_causes_a_warning_after_3_s_and_again_10_s_later) {
+TEST(FailureDetector, A_silence_causes_one_warning_after_3_s) {
   const ClusterOptions o;
   const SilenceVerdict first = judge_silence(kPeer, {at(10), {}}, at(13.1), o);
   EXPECT_EQ(first.what, Silence::warn);
   EXPECT_EQ(first.reason, "node 2 has been silent for 3.1 s: waiting for it");
-  const PeerHistory logged_silence = {at(10), seconds(3.1)};
-  EXPECT_EQ(judge_silence(kPeer, logged_silence, at(23), o).what, Silence::none);
-  EXPECT_EQ(judge_silence(kPeer, logged_silence, at(23.1), o).reason,
-            "node 2 has been silent for 13.1 s: waiting for it");
+  EXPECT_EQ(judge_silence(kPeer, {at(10), true}, at(100), o).what, Silence::none);
 }
 
 TEST(FailureDetector, Reaching_the_silence_limit_is_a_failure_only_if_the_options_say_so) {
   ClusterOptions o;
   o.silence_limit = seconds(5);
-  EXPECT_EQ(judge_silence(kPeer, {at(0), seconds(3)}, at(9), o).what, Silence::none);
+  EXPECT_EQ(judge_silence(kPeer, {at(0), true}, at(9), o).what, Silence::none);
   o.on_silence = OnSilence::end;
-  const SilenceVerdict verdict = judge_silence(kPeer, {at(0), seconds(3)}, at(5), o);
+  const SilenceVerdict verdict = judge_silence(kPeer, {at(0), true}, at(5), o);
   EXPECT_EQ(verdict.what, Silence::failed);
   EXPECT_EQ(verdict.reason, "node 2 has been silent for 5 s");
 }
@@ -127,7 +124,7 @@ TEST(FailureDetector, A_pause_of_this_node_does_not_count_as_silence_of_its_peer
   detector.watch(kPeer, at(0));
   EXPECT_FALSE(watch(detector, 0, 1));
   const auto findings = detector.judge(at(61));
-  EXPECT_EQ(findings.stall_warning, "this node was stalled for 60 s");
+  EXPECT_EQ(findings.stall_warning, "node 0 was stalled for 60 s");
   EXPECT_TRUE(findings.peers.empty());
   const auto found = watch(detector, 61.25, 70);
   ASSERT_TRUE(found);

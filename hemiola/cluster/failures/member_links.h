@@ -87,8 +87,9 @@ class MemberLinks {
   // The latest reports of the peers; empty ones are left out.
   const std::map<NodeId, LinkReport>& peer_reports() const { return reports_; }
 
- private:
   Reception inbound(NodeId member, Instant now) const;
+
+ private:
   LinkState state_of(NodeId member, Instant now) const;
   std::set<NodeId> accused_by_peers() const;  // the members to which a peer's link has failed
 

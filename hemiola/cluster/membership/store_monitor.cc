@@ -14,11 +14,11 @@ constexpr Duration kWaitForRestore = seconds(3);
 
 }  // namespace
 
-void StoreMonitor::on_unreachable(const std::string& why, Instant now, Outbox& out) {
+void StoreMonitor::on_unreachable(const std::string& why, Level level, Instant now, Outbox& out) {
   if (unreachable_since_) return;
   unreachable_since_ = now;
-  out.log(Level::warning, "the membership store is not responding (" + why +
-                              "): training continues, but no node can join or leave");
+  out.log(level, "the membership store is not responding (" + why +
+                     "): training continues, but no node can join or leave");
 }
 
 void StoreMonitor::on_answer(Outbox& out) {

@@ -15,7 +15,7 @@ namespace hemiola {
 class StoreMonitor {
  public:
   // These log a message if the store has become unreachable, or reachable again.
-  void on_unreachable(const std::string& why, Instant now, Outbox& out);
+  void on_unreachable(const std::string& why, Level level, Instant now, Outbox& out);
   void on_answer(Outbox& out);
   const std::optional<Instant>& unreachable_since() const { return unreachable_since_; }
   // The time for which this process was suspended does not count as an outage of the store.

@@ -10,8 +10,6 @@
 namespace hemiola {
 namespace {
 
-// Heartbeats mention only waits that have lasted this long.
-constexpr Duration kShortestReportedWait = seconds(1);
 // A scheduler is kept between passes, because it remembers which rows each node had. A program
 // whose plan differs in every pass must not accumulate schedulers, though.
 constexpr size_t kMaxSchedulers = 16;
@@ -188,29 +186,23 @@ std::vector<WorkerId> WorkCoordinator::late_workers(const Reducer::Waiting& sum)
   return late.empty() ? sum.missing : late;
 }
 
-bool WorkCoordinator::on_finished(WorkerId worker, Instant now) {
-  if (finished_.empty()) first_finished_ = now;
+bool WorkCoordinator::on_finished(WorkerId worker) {
   finished_.insert(worker);
   return finished_.size() >= membership_.workers();
 }
 
-void WorkCoordinator::describe_waits(Heartbeat& heartbeat, Instant now) const {
-  if (!waiting_for_plan_.empty()) {
-    heartbeat.blocks_wait_for =
-        name_of(options_.self) + ", which has not yet split the training data into blocks";
+std::string WorkCoordinator::awaited() const {
+  if (!waiting_for_plan_.empty())
+    return name_of(options_.self) + ", which has not yet split the training data into blocks";
+  if (const auto reduce = reducer_.waiting())
+    return fmt::format("reduce {} of {}", reduce->round,
+                       names_of(late_workers(*reduce), membership_));
+  if (finished_.empty()) return "";
+  std::vector<WorkerId> missing;
+  for (uint32_t w = 0; w < membership_.workers(); ++w) {
+    if (!finished_.contains(WorkerId{w})) missing.push_back(WorkerId{w});
   }
-  const auto reduce = reducer_.waiting();
-  if (reduce && now - reduce->since >= kShortestReportedWait) {
-    heartbeat.reduce_waits_for =
-        fmt::format("reduce {} of {}", reduce->round, names_of(late_workers(*reduce), membership_));
-  }
-  if (!finished_.empty() && now - first_finished_ >= kShortestReportedWait) {
-    std::vector<WorkerId> missing;
-    for (uint32_t w = 0; w < membership_.workers(); ++w) {
-      if (!finished_.contains(WorkerId{w})) missing.push_back(WorkerId{w});
-    }
-    heartbeat.finish_waits_for = names_of(missing, membership_) + " to finish";
-  }
+  return missing.empty() ? "" : names_of(missing, membership_) + " to finish";
 }
 
 }  // namespace hemiola

@@ -66,7 +66,7 @@ class WorkCoordinator {
 
   void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out);
   // Returns true once all workers have finished.
-  bool on_finished(WorkerId worker, Instant now);
+  bool on_finished(WorkerId worker);
 
   // Refuses requests for blocks until the next sum
   // is complete. If a worker was refused while blocks were left, the pass then continues.
@@ -74,9 +74,8 @@ class WorkCoordinator {
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
 
-  // Adds texts to the leader's heartbeat that name the nodes or workers that hold up a plan, a sum
-  // or the end of the job.
-  void describe_waits(Heartbeat& heartbeat, Instant now) const;
+  // Names the nodes or workers that hold up a plan, a sum or the end of the job. Empty if none do.
+  std::string awaited() const;
 
  private:
   BlockScheduler& scheduler() { return schedulers_.at(recent_plans_.back()); }
@@ -121,7 +120,6 @@ class WorkCoordinator {
   std::map<NodeId, std::optional<uint32_t>> awaited_sums_;
 
   std::set<WorkerId> finished_;
-  Instant first_finished_;
 };
 
 }  // namespace hemiola

@@ -1,11 +1,8 @@
 #include "hemiola/cluster/work/worker_calls.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/work/block_scheduler.h"
 #include "hemiola/core/backup_ranks.h"
 #include "hemiola/unstable/core/check.h"
@@ -33,9 +30,9 @@ void WorkerCalls::on_membership_changed() {
 std::optional<uint32_t> WorkerCalls::awaited_sum() const {
   std::optional<uint32_t> round;
   uint32_t waiting = 0;
-  for (const PendingCall& pending : pending_) {
-    if (pending.call->op != ClusterOp::reduce) continue;
-    round = static_cast<const Reduce*>(pending.call)->round;
+  for (ClusterCall* pending : pending_) {
+    if (pending->op != ClusterOp::reduce) continue;
+    round = static_cast<const Reduce*>(pending)->round;
     ++waiting;
   }
   return waiting == options_.workers ? round : std::nullopt;
@@ -55,8 +52,8 @@ void WorkerCalls::discard_log() {
 }
 
 void WorkerCalls::on_job_over(bool ok, Outbox& out) {
-  for (const PendingCall& pending : pending_) {
-    if (ok && pending.call->op == ClusterOp::finish) out.complete(*pending.call);
+  for (ClusterCall* pending : pending_) {
+    if (ok && pending->op == ClusterOp::finish) out.complete(*pending);
   }
   pending_.clear();
 }
@@ -79,7 +76,7 @@ void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, bool 
   }
 }
 
-void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
+void WorkerCalls::request_blocks(NextBlock& call, Outbox& out) {
   HEMIOLA_CHECK(call.plan);
   call.blocks.clear();
   call.blocks_withheld = false;
@@ -88,7 +85,7 @@ void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
     plan_ = call.plan;
     plan_hash_ = hash_of(*plan_);
   }
-  pending_.push_back({&call, now});
+  pending_.push_back(&call);
   const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
   const WantBlock want{call.worker, call.pass,       call.seed,       blocks,
                        plan_hash_,  call.unfinished, call.max_blocks, call.may_stop};
@@ -124,16 +121,16 @@ void WorkerCalls::pause_fixed_blocks(uint32_t pass, Outbox& out) {
   }
 }
 
-ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
+ReducePart WorkerCalls::reduce(Reduce& call, Outbox& out) {
   if (call.closes) report_done(*call.closes, call.done, false, out);
-  pending_.push_back({&call, now});
+  pending_.push_back(&call);
   ReducePart part{call.worker, call.round, call.closes, call.values, call.blocks_withheld};
   part.block_reports = std::exchange(block_reports_, 0);
   return part;
 }
 
-void WorkerCalls::finish(ClusterCall& call, Instant now, Outbox& out) {
-  pending_.push_back({&call, now});
+void WorkerCalls::finish(ClusterCall& call, Outbox& out) {
+  pending_.push_back(&call);
   out.send(leader(), Kind::finished, Finished{call.worker}.encode());
 }
 
@@ -143,11 +140,11 @@ void WorkerCalls::on_blocks_done(const BlocksDone& done) {
 
 void WorkerCalls::on_give_block(const GiveBlock& give, Outbox& out) {
   if (give.worker == kNoWorker) paused_pass_ = give.pass;
-  const auto request = std::ranges::find_if(pending_, [&](const PendingCall& pending) {
-    return pending.call->op == ClusterOp::next_block && pending.call->worker == give.worker;
+  const auto request = std::ranges::find_if(pending_, [&](ClusterCall* pending) {
+    return pending->op == ClusterOp::next_block && pending->worker == give.worker;
   });
   if (request == pending_.end()) return;
-  auto& call = static_cast<NextBlock&>(*request->call);
+  auto& call = static_cast<NextBlock&>(**request);
   call.blocks = give.blocks;
   call.blocks_withheld = give.blocks_withheld;
   unfinished_blocks_.insert(give.blocks.begin(), give.blocks.end());
@@ -157,9 +154,9 @@ void WorkerCalls::on_give_block(const GiveBlock& give, Outbox& out) {
 
 void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
   if (sum.closes) log_.close(*sum.closes, sum.totals);
-  std::erase_if(pending_, [&](const PendingCall& pending) {
-    if (pending.call->op != ClusterOp::reduce) return false;
-    auto& call = static_cast<Reduce&>(*pending.call);
+  std::erase_if(pending_, [&](ClusterCall* pending) {
+    if (pending->op != ClusterOp::reduce) return false;
+    auto& call = static_cast<Reduce&>(*pending);
     if (call.round != sum.round) return false;
     call.values = sum.totals.reduced;
     call.totals = sum.totals;
@@ -169,50 +166,6 @@ void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
     out.complete(call);
     return true;
   });
-}
-
-// Workers that wait for the same thing share one log line.
-void WorkerCalls::log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out) {
-  std::set<std::string> logged;
-  for (const PendingCall& pending : pending_) {
-    if (pending.logged) logged.insert(describe_wait(*pending.call, leader_status));
-  }
-  for (PendingCall& pending : pending_) {
-    if (pending.logged || now - pending.since < options_.log_wait) continue;
-    pending.logged = true;
-    const std::string awaited = describe_wait(*pending.call, leader_status);
-    if (!logged.insert(awaited).second) continue;
-    out.log(Level::warning,
-            fmt::format("waiting {} for {}", text_of(now - pending.since), awaited));
-  }
-}
-
-std::string WorkerCalls::describe_wait(const ClusterCall& call,
-                                       const Heartbeat& leader_status) const {
-  std::string awaited;
-  std::string subject;
-  switch (call.op) {
-    case ClusterOp::next_block:
-      awaited = leader_status.blocks_wait_for;
-      subject = "a block";
-      break;
-    case ClusterOp::reduce:
-      awaited = leader_status.reduce_waits_for;
-      subject = fmt::format("reduce {}", static_cast<const Reduce&>(call).round);
-      break;
-    case ClusterOp::finish:
-      awaited = leader_status.finish_waits_for;
-      subject = "permission to exit";
-      break;
-    case ClusterOp::begin:
-    case ClusterOp::set_position:
-    case ClusterOp::admit:
-    case ClusterOp::defer_rebalancing:
-    case ClusterOp::stop:
-    case ClusterOp::fail:
-      break;
-  }
-  return awaited.empty() ? name_of(leader()) + " to answer the request for " + subject : awaited;
 }
 
 }  // namespace hemiola

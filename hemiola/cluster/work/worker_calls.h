@@ -5,7 +5,6 @@
 #include <map>
 #include <memory>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "hemiola/cluster/calls.h"
@@ -45,28 +44,20 @@ class WorkerCalls {
   void on_job_over(bool ok, Outbox& out);
 
   // Calls of workers. REQUIRES: start_work() was called under the current membership.
-  void request_blocks(NextBlock& call, Instant now, Outbox& out);
+  void request_blocks(NextBlock& call, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
   // On the leader: makes all nodes withhold fixed blocks until the next attempt to close the pass.
   void pause_fixed_blocks(uint32_t pass, Outbox& out);
   // Returns the worker's contribution, which the caller passes to the SumTree.
-  [[nodiscard]] ReducePart reduce(Reduce& call, Instant now, Outbox& out);
-  void finish(ClusterCall& call, Instant now, Outbox& out);
+  [[nodiscard]] ReducePart reduce(Reduce& call, Outbox& out);
+  void finish(ClusterCall& call, Outbox& out);
 
   // Messages from other nodes.
   void on_blocks_done(const BlocksDone& done);
   void on_give_block(const GiveBlock& give, Outbox& out);
   void on_reduce_sum(const ReduceSum& sum, Outbox& out);
 
-  // Logs what a call is waiting for once it has been pending for ClusterOptions::log_wait.
-  void log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out);
-
  private:
-  struct PendingCall {
-    ClusterCall* call = nullptr;
-    Instant since;
-    bool logged = false;
-  };
   // How far a worker has come in a pass whose blocks are assigned in advance (NextBlock::fixed).
   struct FixedShare {
     uint32_t pass = 0;
@@ -76,7 +67,6 @@ class WorkerCalls {
 
   NodeId leader() const { return membership_.members[0].node; }
   void report_done(uint32_t pass, std::vector<BlockDone>& done, bool to_backup, Outbox& out);
-  std::string describe_wait(const ClusterCall& call, const Heartbeat& leader_status) const;
 
   const ClusterOptions& options_;
   const Membership& membership_;
@@ -88,7 +78,7 @@ class WorkerCalls {
   std::set<uint32_t> unfinished_blocks_;
   uint32_t block_reports_ = 0;  // BlocksDone messages since the last contribution to a sum
 
-  std::vector<PendingCall> pending_;  // in the order in which the calls arrived
+  std::vector<ClusterCall*> pending_;  // in the order in which the calls arrived
   std::map<WorkerId, FixedShare> fixed_shares_;
   std::optional<uint32_t> paused_pass_;
   // The latest plan is kept so that it is hashed only once.

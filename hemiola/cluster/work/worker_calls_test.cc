@@ -18,7 +18,7 @@ TEST(WorkerCalls, A_report_of_a_block_reaches_the_backup_node_and_nobody_twice) 
     Outbox out;
     WorkerCalls calls(options, membership);
     calls.on_membership_changed();
-    calls.request_blocks(call, Instant{}, out);
+    calls.request_blocks(call, out);
     std::vector<uint32_t> nodes;
     for (const Outbox::Send& send : out.sends) {
       if (send.kind == Kind::blocks_done) nodes.push_back(send.to.value);
