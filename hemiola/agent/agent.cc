@@ -120,8 +120,10 @@ class Agent {
   }
 
   void tell_launcher(const std::string& text) {
-    uplink_.send(
-        encode_message(Printed{.errors = fmt::format("hemiola: {}: {}\n", options_.name, text)}));
+    // The launcher names a machine at its first status.
+    const std::string sender =
+        is_attached_ ? "" : "a machine with the host name " + options_.name + ": ";
+    uplink_.send(encode_message(Printed{.notice = sender + text}));
   }
 
   void warn(const std::string& text) {
@@ -229,9 +231,10 @@ class Agent {
   void on(const Welcome& welcome) {
     fetching_.reset();
     if (!is_launcher_named()) {
+      attach(welcome);
       if (welcome.shared && welcome_.shared && welcome.shared->hash != welcome_.shared->hash)
         warn_of_overruling("the shared files");
-      return attach(welcome);
+      return;
     }
     if (!welcome.shared || !(options_.lacks_command || copy_) || !is_idle()) return adopt(welcome);
     accept(welcome.shared->command);
@@ -299,19 +302,19 @@ class Agent {
                         "python train.py`, or start the launcher with --share"
                       : "the job trains a built-in model; write only `hemiola join ADDRESS`");
     }
-    if (welcome.needs_command && !copy_ && welcome.mark != welcome_.mark)
-      warn_of_other_command(welcome);
+    const bool is_first = !workspace_, is_new_launcher = welcome.mark != welcome_.mark;
     welcome_ = welcome;
     named_key_ = uplink_.launcher_key();
     working_directory_ = std::filesystem::current_path();
-    if (!workspace_) {
+    if (is_first) {
       workspace_.emplace(welcome, id_);
-      if (!is_local_job()) warn_of_starting_over();
       if (!is_local_job() && welcome.needs_command)
         local_ranks_.emplace(folder_of_user() + "/ranks", welcome.run_id, environment(),
                              options_.slots);
     }
     attach(welcome);
+    if (welcome.needs_command && !copy_ && is_new_launcher) warn_of_other_command(welcome);
+    if (is_first && !is_local_job()) warn_of_starting_over();
   }
 
   void attach(const Welcome& welcome) {

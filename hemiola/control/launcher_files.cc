@@ -110,12 +110,13 @@ std::string LauncherFiles::choose_token(const std::string& given) const {
   return token;
 }
 
-bool LauncherFiles::is_faulty(const std::string& name) const {
-  return ("\n" + read_regular_file(faulty_file()) + "\n").find("\n" + name + "\n") != name.npos;
+bool LauncherFiles::is_faulty(const std::string& lasting_name) const {
+  return (read_regular_file(faulty_file()) + "\n").find(": " + lasting_name + "\n") !=
+         std::string::npos;
 }
 
-void LauncherFiles::add_faulty(const std::string& name) const try {
-  publish_file(faulty_file(), read_regular_file(faulty_file()) + name + "\n");
+void LauncherFiles::add_faulty(const std::string& name, const std::string& lasting_name) const try {
+  publish_file(faulty_file(), read_regular_file(faulty_file()) + name + ": " + lasting_name + "\n");
 } catch (const Error& error) {
   print_notice(fmt::format("{}; {} may be able to join again", error.what(), name));
 }

@@ -40,10 +40,11 @@ class LauncherFiles {
   std::string token_file() const { return folder_ + "/token"; }
   std::string pack_file() const { return folder_ + "/pack"; }  // see Listing
 
-  // The machines that stay out of this run, by name. The user may edit the file at any time.
+  // The machines that stay out of this run, each with its name in the job and one by which it is
+  // recognised. The user may edit the file at any time.
   std::string faulty_file() const { return folder_ + "/faulty"; }
-  bool is_faulty(const std::string& name) const;
-  void add_faulty(const std::string& name) const;
+  bool is_faulty(const std::string& lasting_name) const;
+  void add_faulty(const std::string& name, const std::string& lasting_name) const;
 
   SavedAttempt load() const;
   // Returns whether it has changed. A failure only causes a warning, because the nodes restore a

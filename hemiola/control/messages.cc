@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "hemiola/core/wire.h"
+#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -101,6 +102,10 @@ MachineId machine_with_key(const std::string& public_key) {
 
 std::string address_of_nodes(const std::string& name, MachineId machine) {
   return fmt::format("{}/{:x}", name, machine);
+}
+
+uint64_t domain_of_address(const std::string& address) {
+  return hash_bytes(address.substr(address.rfind('/') + 1));
 }
 
 Bytes encode_message(Message message) {

@@ -130,8 +130,10 @@ struct Orders {
   auto fields() { return std::tie(attempt, membership, leader, peers, processes); }
 };
 
-// The address of a machine's nodes in the membership.
+// The address of a machine's nodes in the membership. `name` is the one that the launcher gave it.
 std::string address_of_nodes(const std::string& name, MachineId machine);
+// Their FailureDomain::machine. It does not depend on the name, which can pass to a cloned machine.
+uint64_t domain_of_address(const std::string& address);
 
 // The user has asked the machine to leave, which it does as after a signal.
 struct Departure {
@@ -170,7 +172,8 @@ struct JobProgress {
 // What the nodes have written. Events are whole lines.
 struct Printed {
   std::string output, errors, events;
-  auto fields() { return std::tie(output, errors, events); }
+  std::string notice = {};  // from the agent, which does not know the machine's name in the job
+  auto fields() { return std::tie(output, errors, events, notice); }
 };
 
 // The launcher forwards the next two to `peer`, with the sender in its place (gateway.h).

@@ -21,11 +21,16 @@ void Console::print(const Printed& printed, const std::string& machine) {
   events_.write(safe_for_terminal(printed.events));
   const std::string output = safe_for_terminal(printed.output);
   const std::string errors = safe_for_terminal(printed.errors);
-  const std::string both = output + errors;
+  const std::string notice =
+      printed.notice.empty()
+          ? ""
+          : safe_for_terminal("hemiola: " + (machine.empty() ? "" : machine + ": ") +
+                              printed.notice + "\n");
+  const std::string both = output + errors + notice;
   if (both.empty()) return;
   show_bar("");
   output_.write(output);
-  errors_.write(errors);
+  errors_.write(errors + notice);
   is_in_line_ = !both.ends_with('\n');
   if (!machine.empty()) keep(both, machine);
 }

@@ -375,11 +375,11 @@ void Fleet::wait(std::vector<pollfd> fds) {
 }
 
 void Fleet::send_dismissals() {
-  for (const Status& status : roster_.take_faulty()) {
-    if (files_) files_->add_faulty(lasting_name_of(status));
+  for (const auto& [label, status] : roster_.take_faulty()) {
+    if (files_) files_->add_faulty(label, lasting_name_of(status));
     if (const std::string kept = results_.keep_oldest_checkpoint(); !kept.empty())
       notice(fmt::format("in case {} has harmed the model, the oldest checkpoint stays in {}",
-                         status.name, kept));
+                         label, kept));
   }
   for (const auto& [machine, dismissal] : roster_.take_dismissals()) {
     Connection* connection = connection_of(machine);
@@ -619,8 +619,8 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
 void Fleet::on_answer(Connection& from, const Answer& answer) {
   if (first_files_.empty() || !first_files_.front().on_answer(answer)) return;
   if (!answer.error.empty()) {
-    const std::string problem =
-        fmt::format("cannot send the checkpoint or the data to {}: {}", from.address, answer.error);
+    const std::string problem = fmt::format("cannot send the checkpoint or the data to {}: {}",
+                                            roster_.label_of(from.machine), answer.error);
     if (!is_open_to_machines()) throw Error(problem, ErrorCode::unavailable);
     from.is_dismissed = true;
     return roster_.refuse(from.machine, problem);

@@ -9,7 +9,6 @@
 
 #include "hemiola/agent/node_process.h"
 #include "hemiola/launcher/job_policy.h"
-#include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -111,7 +110,7 @@ MachineStatus Roster::describe(const Machine& machine) const {
   const MachineId id = machine.status.machine;
   MachineStatus status{.name = machine.label,
                        .state = waiting,
-                       .domain = hash_bytes(address_of_nodes(machine.status.name, id))};
+                       .domain = domain_of_address(address_of_nodes(machine.label, id))};
   const auto set = [&](MachineState state, std::string reason) {
     status.state = state;
     status.reason = std::move(reason);
@@ -304,9 +303,9 @@ void Roster::admit_if_tested(Machine& machine) {
     was_reached = was_reached || in == true;
     if (out == true || in == true) continue;
     if (!out || !in) return;
-    relayed.push_back(fmt::format("{} at {}", other->status.name, other->status.address));
+    relayed.push_back(fmt::format("{} at {}", other->label, other->status.address));
   }
-  const std::string problem = fmt::format("{} at {} has no connection to or from {}", own.name,
+  const std::string problem = fmt::format("{} at {} has no connection to or from {}", machine.label,
                                           own.address, fmt::join(relayed, ", "));
   if (!relayed.empty() && own.is_announced && !was_reached) {
     notices_.push_back("refused a machine: " + problem);
@@ -321,7 +320,7 @@ void Roster::admit_if_tested(Machine& machine) {
     notices_.push_back(
         fmt::format("{} waits as a spare, because the job may have only {} nodes (--max-nodes), "
                     "including those of standbys",
-                    own.name, max_nodes_));
+                    machine.label, max_nodes_));
   }
 }
 
@@ -499,7 +498,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   leaders_ = {leader_};
   awaits_leaders_end_ = false;
   has_results_ = true;  // until it reports a process
-  common_.place.rendezvous = address_of_nodes(status_of(leader_).name, leader_);
+  common_.place.rendezvous = address_of_nodes(label_of(leader_), leader_);
 }
 
 uint32_t Roster::nodes_on(MachineId machine) const {
@@ -554,21 +553,21 @@ void Roster::start(StartupMessage startup) {
     places_.emplace(node, free_slot_on(machines[node % machines.size()]->status.machine));
   }
   retired_.erase(places_.at(node));
-  const Status& machine = status_of(places_.at(node).machine);
-  where.address = address_of_nodes(machine.name, machine.machine);
+  const MachineId machine = places_.at(node).machine;
+  where.address = address_of_nodes(label_of(machine), machine);
   const ProcessState state{.node = node,
                            .instance = where.instance,
-                           .host = where.on_one_machine ? "" : machine.name,
+                           .host = where.on_one_machine ? "" : label_of(machine),
                            .user_program = startup.user_program,
                            .joins_later = where.joins_later,
                            .precedes_job = where.precedes_job,
                            .running = true};
-  processes_[node] = {machine.machine,
+  processes_[node] = {machine,
                       state,
                       {.instance = where.instance,
                        .startup = as_text(encode(startup)),
                        .slot = places_.at(node).local_rank}};
-  if (node == 0 && machine.machine == leader_ && membership_.nodes() == 0)
+  if (node == 0 && machine == leader_ && membership_.nodes() == 0)
     leading_instance_ = where.instance;
 }
 
@@ -623,10 +622,10 @@ void Roster::set_aside(const Process& p, const std::string& problem) {
                            return other != slot.machine && runs_member(other);
                          });
   if (nodes_on(slot.machine) > 0 && !is_faulty) return notices_.push_back(problem);
-  const Status status = status_of(slot.machine);
-  if (is_faulty) faulty_.push_back(status);
+  const std::string label = label_of(slot.machine);
+  if (is_faulty) faulty_.emplace_back(label, status_of(slot.machine));
   refuse(slot.machine, problem, is_faulty ? "" : reminder_);
-  if (p.state.reported(ErrorCode::differs) && different_.insert(status.name).second &&
+  if (p.state.reported(ErrorCode::differs) && different_.insert(label).second &&
       different_.size() > 1) {
     notices_.push_back(fmt::format(
         "warning: {} all differ from the job, so the machine that began it may be the wrong one",

@@ -64,8 +64,8 @@ class Roster {
   std::vector<Orders::Process> process_orders_for(MachineId machine) const;  // a part of those
   Role role_of(MachineId machine) const;
   std::vector<std::string> take_notices() { return std::exchange(notices_, {}); }
-  // The machines that were refused because they compute wrongly.
-  std::vector<Status> take_faulty() { return std::exchange(faulty_, {}); }
+  // The machines that were refused because they compute wrongly, with their labels.
+  std::vector<std::pair<std::string, Status>> take_faulty() { return std::exchange(faulty_, {}); }
   // Of the machines that have left, or were refused. They are no longer in the roster.
   std::map<MachineId, Dismissal> take_dismissals() { return std::exchange(dismissals_, {}); }
 
@@ -177,7 +177,7 @@ class Roster {
   std::vector<MachineStatus> gone_;  // the latest ones
   std::vector<std::string> notices_;
   std::string reminder_;
-  std::vector<Status> faulty_;
+  std::vector<std::pair<std::string, Status>> faulty_;
   std::set<std::string> different_;  // the machines that were refused for that, by name
   std::map<MachineId, Dismissal> dismissals_;
 

@@ -197,14 +197,6 @@ std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Jo
     if (!machine.speeds.empty() && machine.nodes > machine.speeds.size())
       forget_measurements(machine);
   }
-  // Containers and rented machines often share a name.
-  std::map<std::string, size_t> uses;
-  for (const MachineId id : ids) ++uses[records_[id].machine.name];
-  for (const MachineId id : ids) {
-    Record& record = records_[id];
-    if (uses[record.machine.name] > 1)
-      record.machine.name += " (" + hemiola::name_of(record.nodes[0]) + ")";
-  }
   return ids;
 }
 

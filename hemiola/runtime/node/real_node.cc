@@ -57,7 +57,7 @@ void require_file_descriptors(const EngineConfig& config) {
 FailureDomain failure_domain_of(const NodePlace& place) {
   std::string boot_id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot_id;
-  return {.host = hash_bytes(boot_id), .machine = hash_bytes(place.address)};
+  return {.host = hash_bytes(boot_id), .machine = fleet::domain_of_address(place.address)};
 }
 
 }  // namespace
@@ -92,7 +92,8 @@ Node::Driver RealNode::driver_for_node() {
     return NodeCounters{stats.bytes_sent, stats.messages_sent, process_cpu_seconds() - cpu_before_};
   };
   const record::NodeRecorder::Options recording{
-      .process = {.host = host_name(),
+      .process = {.host =
+                      supervisor_ ? Member{.address = place_.address}.machine_name() : host_name(),
                   .cores = usable_cores(),
                   .uses_network =
                       spans_machines() || (!is_alone() && setup_.engine().connections.tcp)},
