@@ -134,7 +134,6 @@ EXCEPTIONS = {
     "hemiola/core/error.cc": "tested in exit_status_test.cc",
     "hemiola/agent/agent.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/agent/folder_copy.cc": "tested with its sender: launcher/shared_folder_test.cc",
-    "hemiola/launcher/console.cc": "needs a terminal: python/tests/sharing_test.py",
     "hemiola/launcher/fleet.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/launcher/hosts.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/agent/join.cc": "needs real processes: python/tests/fleet_test.py",

@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <utility>
+
 #include "hemiola/control/this_process.h"
 #include "hemiola/events/text_lines.h"
 #include "hemiola/unstable/io/untrusted.h"
@@ -10,14 +12,38 @@
 
 namespace hemiola::fleet {
 
+std::string LinePrefixer::add(const std::string& prefix, std::string_view text) {
+  if (!text.empty() && cut_.erase(prefix) && text[0] == '\n') text.remove_prefix(1);
+  std::string merged;
+  if (!text.empty() && open_ && open_ != prefix && text[0] != '\r') {
+    cut_.insert(*std::exchange(open_, std::nullopt));
+    merged += '\n';
+    is_at_start_ = true;
+  }
+  constexpr std::string_view kErase = kEraseLine.substr(1);
+  while (!text.empty()) {
+    const size_t size = text.starts_with(kErase) ? kErase.size() : 1;
+    if (text[0] == '\n') open_.reset();
+    if (text[0] == '\n' || text[0] == '\r') {
+      is_at_start_ = true;
+    } else if (size == 1 && std::exchange(is_at_start_, false)) {
+      merged += open_.emplace(prefix);
+    }
+    merged += text.substr(0, size);
+    text.remove_prefix(size);
+  }
+  return merged;
+}
+
 Console::Console(const Flags& flags)
     : logs_(logs_folder_in(flags.run_folder)),
       has_bar_(flags.terminal && !flags.quiet && !flags.json),
+      is_output_json_(flags.json),
       // Without O_NONBLOCK, opening a FIFO whose reader has gone would wait for another.
       events_file_(
           ::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)) {}
 
-void Console::print(const Printed& printed, const std::string& machine) {
+void Console::print(const Printed& printed, const std::string& machine, bool with_prefix) {
   events_.write(safe_for_terminal(printed.events));
   const std::string output = safe_for_terminal(printed.output);
   const std::string errors = safe_for_terminal(printed.errors);
@@ -29,8 +55,10 @@ void Console::print(const Printed& printed, const std::string& machine) {
   const std::string both = output + errors + notice;
   if (both.empty()) return;
   show_bar("");
-  output_.write(output);
-  errors_.write(errors + notice);
+  const std::string prefix = with_prefix && !machine.empty() ? "[" + machine + "] " : "";
+  output_.write(output_lines_.add(is_output_json_ ? "" : prefix, output));
+  errors_.write(error_lines_.add(prefix, errors));
+  errors_.write(error_lines_.add("", notice));
   is_in_line_ = !both.ends_with('\n');
   if (!machine.empty()) keep(both, machine);
 }

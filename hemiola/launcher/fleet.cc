@@ -527,7 +527,9 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
   if (auto* status = std::get_if<Status>(&message)) {
     on_status(from, std::move(*status), now);
   } else if (const auto* printed = std::get_if<Printed>(&message)) {
-    console_.print(*printed, files_ ? roster_.label_of(from.machine) : "");
+    // Built-in models print only what is about the whole job.
+    const bool with_prefix = welcome_.needs_command && !hosts_.is_own(hosts_.host_at(from.address));
+    console_.print(*printed, files_ ? roster_.label_of(from.machine) : "", with_prefix);
   } else if (const auto* fetch = std::get_if<Fetch>(&message); fetch && shared_) {
     has_shared_ = true;
     from.to_share.assign(fetch->ranges.begin(), fetch->ranges.end());

@@ -127,7 +127,7 @@ def test_tasks_on_one_machine_have_different_local_ranks_and_the_log_has_each_li
     job = Local(network, "tables")
     assert exit_codes(*[start_task(job, rank, "-n2") for rank in (1, 0)]) == [0, 0]
     lines = Path("launcher.log").read_text().splitlines()
-    assert sorted(line for line in lines if "local rank" in line) == [
+    assert sorted(line.split("] ")[-1] for line in lines if "local rank" in line) == [
         f"stream {stream} of local rank {rank}" for stream in (1, 2) for rank in range(4)]
     assert len(lines) == len(set(lines))
 
