@@ -61,6 +61,8 @@ void JobStatus::add(const JobProgress& progress) {
         std::ranges::find(progress.machines, machine.domain, &JobProgress::Machine::id);
     if (known == progress.machines.end()) continue;
     if (known->bytes_per_second > 0) machine.bytes_per_second = known->bytes_per_second;
+    if (machine.state == MachineState::standby && machine.reason.empty())
+      machine.reason = reason_in(known->verdict);
     if (!trains || members == 1) continue;
     machine.share = known->share;
     if (machine.reason.empty()) machine.reason = reason_in(known->verdict);

@@ -120,13 +120,18 @@ MachineStatus Roster::describe(const Machine& machine) const {
                  : slots() > max_nodes_ ? "the job has as many nodes as --max-nodes allows"
                                         : "");
   }
+  if (machine.is_dismissed) set(standby, "");
   for (const auto& [node, p] : processes_) {
     if (p.machine != id || !p.state.running) continue;
     status.nodes.push_back(node);
     const NodeReport& report = p.state.report;
-    if (membership_.has(NodeId{node}, p.state.instance)) set(training, "");
+    const bool is_participant =
+        membership_.has(NodeId{node}, p.state.instance) && !p.state.becomes_standby();
+    if (is_participant && !membership_.leaves(NodeId{node})) set(training, "");
     if (status.state == training) continue;
-    if (!report.standby.empty()) {
+    if (is_participant) {
+      set(leaving, "");
+    } else if (!report.standby.empty() || machine.is_dismissed) {
       set(standby, reason_in(report.standby));
     } else if (report.joined) {
       set(joining, "it is admitted between two steps, once it has loaded its data");
@@ -223,6 +228,8 @@ void Roster::take_states(const Status& status) {
     p.state.precedes_job = chosen.precedes_job;
     p.orders.startup.clear();
     if (p.state.report.joined) machines_.at(p.machine).is_deferred = false;
+    if (p.state.becomes_standby() || is_member(p))
+      machines_.at(p.machine).is_dismissed = p.state.becomes_standby();
     if (p.state.report.advanced && !p.advanced_at) p.advanced_at = now_;
     if (is_member(p) &&
         (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))

@@ -130,6 +130,7 @@ class Roster {
     bool is_admitted = false;
     bool is_deferred = false;  // it is added only when the job has begun
     std::string label = {};
+    bool is_dismissed = false;  // it has left to wait as a standby, and was no member since
   };
   struct Process {
     MachineId machine = 0;
