@@ -32,7 +32,7 @@ ENGINE_LAYERS = {
     "steps": ["core", "kernels", "table"],
     "transfer": ["core", "io"],
     "record": ["core", "io"],
-    "events": ["core", "io", "cluster", "average"],
+    "events": ["core", "io", "cluster", "average", "record"],
     "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "events"],
     "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
     "control": ["core", "io", "net", "cluster", "storage", "config"],

@@ -25,6 +25,7 @@
 #include "hemiola/control/user_command.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 #include "hemiola/unstable/core/text/human.h"
+#include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::fleet {
@@ -513,7 +514,15 @@ class Agent {
     if (std::exchange(attempt_, orders.attempt) != orders.attempt || !store_)
       store_.emplace(store_socket_);
     store_->publish(orders.membership);
+    pass_on(orders.refusals);
     for (const Orders::Process& process : orders.processes) obey(process);
+  }
+
+  void pass_on(const std::vector<Orders::Refusal>& refusals) try {
+    if (std::exchange(refusals_, refusals) != refusals)
+      publish_file(refusals_file_, as_text(encode_message(Orders{.refusals = refusals})));
+  } catch (const Error& error) {
+    warn(std::string(error.what()) + "; the run's summary may not name the refused machines");
   }
 
   void obey(const Orders::Process& orders) {
@@ -553,6 +562,7 @@ class Agent {
     place.listen = "unix:" + gateway_.listener_of(place.self.value);
     place.agent = listener_.address();
     place.store_socket = store_socket_;
+    place.refusals_file = refusals_file_;
     place.is_launchers = options_.is_launchers;
     Flags& flags = startup.flags;
     if (flags.resume && !workspace_->is_shared()) {
@@ -682,6 +692,7 @@ class Agent {
   const MachineId id_ = uplink_.self();
   const PrivateFolder folder_;
   const std::string store_socket_ = folder_.path() + "/store";
+  const std::string refusals_file_ = folder_.path() + "/refusals";
   const std::string request_socket_ = folder_.path() + "/agent";
   InterceptedSignals signals_;
   Instant now_ = steady_now();
@@ -694,8 +705,9 @@ class Agent {
   // The public keys of the named launcher, of the latest one, and of those that it has replaced.
   std::string named_key_, attached_key_;
   std::set<std::string> left_keys_;
-  std::string launchers_folder_;     // of the latest one
-  std::set<std::string> overruled_;  // what the user was warned of
+  std::string launchers_folder_;           // of the latest one
+  std::set<std::string> overruled_;        // what the user was warned of
+  std::vector<Orders::Refusal> refusals_;  // as in their file
   uint64_t attempt_ = 0;
   Instant next_warning_;
   bool leads_ = false, is_leaving_ = false, is_refused_ = false, has_offered_to_launch_ = false;

@@ -122,12 +122,18 @@ struct Orders {
     uint32_t slot = 0;  // Slot::local_rank
     auto fields() { return std::tie(instance, startup, request, signal, kill, slot); }
   };
+  struct Refusal {
+    std::string machine, reason;
+    auto fields() { return std::tie(machine, reason); }
+    bool operator==(const Refusal&) const = default;
+  };
   uint64_t attempt = 0;
   Membership membership;
   MachineId leader = 0;
   std::vector<Peer> peers;  // including the receiver
   std::vector<Process> processes;
-  auto fields() { return std::tie(attempt, membership, leader, peers, processes); }
+  std::vector<Refusal> refusals = {};  // for the leader's results; see NodePlace::refusals_file
+  auto fields() { return std::tie(attempt, membership, leader, peers, processes, refusals); }
 };
 
 // The address of a machine's nodes in the membership. `name` is the one that the launcher gave it.

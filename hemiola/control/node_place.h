@@ -23,6 +23,8 @@ struct NodePlace {
   // the job's state from other nodes. This may also be true of a replacement.
   bool precedes_job = true;
   uint64_t instance = 1;  // distinguishes successive processes of one node
+  // Once the launcher has refused a node, the agent keeps Orders with only their `refusals` here.
+  std::string refusals_file = {};
 };
 
 }  // namespace hemiola

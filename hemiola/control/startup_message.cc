@@ -71,7 +71,8 @@ Bytes encode(const StartupMessage& startup) {
       .put(p.is_launchers)
       .put(p.joins_later)
       .put(p.precedes_job)
-      .put(p.instance);
+      .put(p.instance)
+      .put_text(p.refusals_file);
   w.put(startup.nodes).put(startup.user_program).put(startup.restarts);
   w.put_text(startup.thread_count);
   return std::move(w).take();
@@ -110,6 +111,7 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   startup.place.joins_later = r.get<bool>();
   startup.place.precedes_job = r.get<bool>();
   startup.place.instance = r.get<uint64_t>();
+  startup.place.refusals_file = r.get_text();
   startup.nodes = r.get<uint32_t>();
   startup.user_program = r.get<bool>();
   startup.restarts = r.get<uint32_t>();

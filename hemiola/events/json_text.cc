@@ -248,6 +248,10 @@ std::string to_json(const Summary& s) {
   if (s.totals.history.changes > 0 || s.totals.history.rows.lost() > 0) {
     json.emplace_back("survived", survived_json(s));
   }
+  Json::Array refused;
+  for (const auto& [name, reason] : s.refused)
+    refused.push_back(Json::Object{{"machine", name}, {"reason", reason}});
+  if (!refused.empty()) json.emplace_back("refused", std::move(refused));
   Json::Array faulty;
   for (const auto& [machine, node, step] : s.convictions)
     faulty.push_back(Json::Object{{"machine", machine}, {"node", node}, {"last_good_step", step}});

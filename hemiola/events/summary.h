@@ -17,6 +17,7 @@
 #include "hemiola/core/metric.h"
 #include "hemiola/core/stats.h"
 #include "hemiola/events.h"
+#include "hemiola/unstable/record/record.h"
 
 namespace hemiola {
 
@@ -128,6 +129,7 @@ struct Summary {
   // `totals.samples`, `seconds` and `epochs` include the part of the run before it.
   std::optional<ResumedFrom> resumed;
   std::vector<Conviction> convictions;
+  std::vector<record::RefusedMachine> refused;  // including those of `convictions`
 
   // The epoch whose model the run delivers: `kept_epoch`, or else the last. Null if there is none.
   // Its metrics may be empty.

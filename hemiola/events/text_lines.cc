@@ -83,6 +83,16 @@ std::string survived_line(const Summary& s) {
   return text + "; " + lost_rows_text(h.rows) + "\n";
 }
 
+// The launcher has given the reasons, and faulty machines have a line of their own.
+std::string refused_line(const Summary& s) {
+  std::string names;
+  for (const record::RefusedMachine& refused : s.refused) {
+    if (std::ranges::count(s.convictions, refused.name, &Conviction::machine) == 0)
+      names += (names.empty() ? "" : ", ") + refused.name;
+  }
+  return names.empty() ? "" : "refused: nodes on " + names + "\n";
+}
+
 std::string epoch_text(uint32_t epoch, uint32_t epochs) {
   return epochs > 0 ? fmt::format("epoch {}/{}", epoch, epochs) : fmt::format("epoch {}", epoch);
 }
@@ -205,7 +215,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("rotate"));
-  text += survived_line(s);
+  text += survived_line(s) + refused_line(s);
   for (const auto& [machine, node, step] : s.convictions) {
     text +=
         fmt::format("faulty:  node {} on {} was left out; the last step known to be good is {}\n",

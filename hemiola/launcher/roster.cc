@@ -316,6 +316,7 @@ void Roster::admit_if_tested(Machine& machine) {
                                           own.address, fmt::join(relayed, ", "));
   if (!relayed.empty() && own.is_announced && !was_reached) {
     notices_.push_back("refused a machine: " + problem);
+    note_refusal(own.machine, problem);
     dismissals_[own.machine] = {
         kFailedStatus,
         problem + "; open that port, or leave out --announce to have the launcher relay the links"};
@@ -331,8 +332,16 @@ void Roster::admit_if_tested(Machine& machine) {
   }
 }
 
+void Roster::note_refusal(MachineId machine, const std::string& problem) {
+  const std::string label = label_of(machine);
+  std::erase_if(refusals_, [&](const Orders::Refusal& known) { return known.machine == label; });
+  refusals_.push_back({label, first_line(problem)});
+  if (refusals_.size() > kMostGoneMachines) refusals_.erase(refusals_.begin());
+}
+
 void Roster::refuse(MachineId machine, const std::string& problem, const std::string& advice) {
   if (!has(machine)) return;
+  note_refusal(machine, problem);
   notices_.push_back(fmt::format("refused {}: {}{}", label_of(machine), problem, advice));
   dismissals_[machine] = {kFailedStatus,
                           problem + "; this machine is left out of the job" + advice};
@@ -426,6 +435,7 @@ Orders Roster::orders_for(MachineId machine) const {
   Orders orders{attempt_, membership_, leader_};
   for (const auto& [id, other] : machines_) orders.peers.push_back(other.peer);
   orders.processes = process_orders_for(machine);
+  orders.refusals = refusals_;
   return orders;
 }
 
@@ -621,6 +631,7 @@ void Roster::count_fault(const Process& p) {
 
 void Roster::set_aside(const Process& p, const std::string& problem) {
   const Slot slot = places_.at(p.state.node);
+  note_refusal(slot.machine, problem);
   retired_.insert(slot);
   removed_nodes_.push_back(p.state.node);
   places_.erase(p.state.node);

@@ -165,6 +165,7 @@ class Roster {
   bool misses_its_order(const Process& process) const;
   bool holds_up_stop(const Process& process) const;
   void admit_if_tested(Machine& machine);
+  void note_refusal(MachineId machine, const std::string& problem);
   void count_fault(const Process& process);
   void set_aside(const Process& process, const std::string& problem);
   void release_nodes(MachineId machine);
@@ -177,6 +178,7 @@ class Roster {
   std::map<MachineId, Machine> machines_;
   std::vector<MachineStatus> gone_;  // the latest ones
   std::vector<std::string> notices_;
+  std::vector<Orders::Refusal> refusals_;  // the latest of each machine, in all attempts
   std::string reminder_;
   std::vector<std::pair<std::string, Status>> faulty_;
   std::set<std::string> different_;  // the machines that were refused for that, by name

@@ -508,6 +508,68 @@ TEST(Roster, Failures_with_one_reason_count_alike_even_if_a_process_is_slow_to_e
   EXPECT_FALSE(roster.has(2));
 }
 
+// Two machines with the same host name, each with a member.
+class TwinMachines : public testing::Test {
+ protected:
+  TwinMachines() {
+    report(roster_, first_), report(roster_, second_);
+    roster_.update({});
+    roster_.begin(1, {}, 2);
+    for (uint32_t node = 0; node < 2; ++node) {
+      roster_.start({.place = {.self = NodeId{node}, .instance = node + 1}});
+      members_.push_back({.node = NodeId{node}, .instance = node + 1});
+    }
+    roster_.on_proposal({1, Generation{0}, {Generation{1}, members_}}, {});
+  }
+
+  MachineState report_second(ProcessState process) {
+    second_.processes = {std::move(process)};
+    report(roster_, second_);
+    return roster_.overview().at(1).state;
+  }
+
+  Status first_{.machine = 1, .name = "vm", .probes = {{2, true}}},
+      second_{.machine = 2, .name = "vm"};
+  Roster roster_{{}, kSilenceLimit, {}};
+  std::vector<Member> members_;
+};
+
+TEST_F(TwinMachines, Nodes_know_their_machine_by_the_name_that_the_launcher_gave_it) {
+  const Bytes startup = Bytes::copy_of(roster_.orders_for_node(1).startup);
+  const std::string address = decode_startup_message(startup).place.address;
+  EXPECT_EQ(Member{.address = address}.machine_name(), "vm-2");
+  EXPECT_EQ(roster_.processes().at(1).host, "vm-2");
+  EXPECT_EQ(roster_.overview().at(1).name, "vm-2");
+  EXPECT_EQ(roster_.overview().at(1).domain, domain_of_address(address));
+}
+
+TEST_F(TwinMachines, The_other_machines_learn_of_a_refusal) {
+  report_second(
+      {.instance = 2,
+       .report = {.outcome = NodeOutcome{kNodeOnlyFailureStatus, ErrorCode::faulty, "why\nmore"}}});
+  roster_.forget(1);
+  EXPECT_EQ(roster_.orders_for(1).refusals, (std::vector<Orders::Refusal>{{"vm-2", "why"}}));
+  EXPECT_EQ(roster_.take_faulty().at(0).first, "vm-2");
+}
+
+TEST_F(TwinMachines, A_dismissed_machine_is_a_standby_until_it_is_admitted_again) {
+  using enum MachineState;
+  EXPECT_EQ(report_second({.instance = 2, .running = true}), training);
+  roster_.on_proposal({1, Generation{1}, {Generation{2}, {members_[0]}, {members_[1]}}}, {});
+  EXPECT_EQ(report_second({.instance = 2, .running = true}), leaving);
+  const NodeReport dismissed{.outcome = NodeOutcome{kStandbyStatus}};
+  EXPECT_EQ(report_second({.instance = 2, .report = dismissed, .running = true}), standby);
+  EXPECT_EQ(report_second({.instance = 2, .report = dismissed}), standby);
+  roster_.forget(1);
+  roster_.start({.place = {.self = NodeId{1}, .instance = 3}});
+  EXPECT_EQ(report_second({.instance = 3, .running = true}), standby);
+  members_[1].instance = 3;
+  roster_.on_proposal({1, Generation{2}, {Generation{3}, members_}}, {});
+  EXPECT_EQ(report_second({.instance = 3, .running = true}), training);
+  roster_.start({.place = {.self = NodeId{1}, .instance = 4}});
+  EXPECT_EQ(report_second({.instance = 4, .running = true}), starting);
+}
+
 TEST(Roster, A_job_that_is_stopped_while_its_starts_are_held_has_nothing_to_collect) {
   Roster roster({}, kSilenceLimit, {});
   roster.on_status({.machine = 1}, 1, {}, 0, {});

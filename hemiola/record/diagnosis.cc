@@ -81,6 +81,7 @@ class Examination {
 
   std::vector<Finding> findings() {
     if (all_.usage.steps < kMinSteps) {
+      if (!facts_.refused.empty()) return {refusal()};
       return {{.sentence = "The run has taken too few steps to tell what limits it."}};
     }
     examine_speeds();
@@ -88,6 +89,8 @@ class Examination {
     examine_blocking();
     examine_other_work();
     std::ranges::stable_sort(findings_, std::greater(), importance);
+    // What a refused node would have contributed is not known, so measured causes come first.
+    if (!facts_.refused.empty()) findings_.push_back(refusal());
     if (findings_.empty()) findings_.push_back(healthy());
     if (const std::string crowded = crowded_host(); !crowded.empty()) {
       findings_[0].evidence.push_back(crowded);
@@ -109,6 +112,7 @@ class Examination {
   std::optional<Finding> busy_between_steps() const;
   Finding too_few_micro_batches() const;
   Finding small_or_uneven_steps(double blocked) const;
+  Finding refusal() const;
   Finding healthy() const;
 
   // The seconds that a node needs for as much work as an average node does in a step.
@@ -515,6 +519,17 @@ void Examination::examine_other_work() {
           "Find out why the nodes fail. Until a silent node is removed, the others wait for it.");
 }
 
+Finding Examination::refusal() const {
+  const size_t others = facts_.refused.size() - 1;
+  return {
+      .cause = Bottleneck::refusal,
+      .sentence = fmt::format(
+          "The run lacked the work of the nodes that were refused on {}{}.", facts_.refused[0].name,
+          others == 0 ? ""
+                      : fmt::format(" and on {} more machine{}", others, others == 1 ? "" : "s")),
+      .advice = "Remove the reason for the refusal, so that these nodes can take part."};
+}
+
 Finding Examination::healthy() const {
   const double working = all_.share(Activity::computing) + all_.share(Activity::evaluating);
   Finding finding{
@@ -639,6 +654,8 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
   std::vector<Incident> incidents = record.incidents();
   std::erase_if(incidents, [](const Incident& i) { return i.kind == Incident::Kind::checkpoint; });
   std::vector<std::string> sentences;
+  for (const auto& [name, reason] : record.facts.refused)
+    sentences.push_back(fmt::format("Refused on {}: {}.", name, reason));
   for (size_t i = 0; i < incidents.size(); ++i) {
     const Incident incident = incidents[i];
     if (incident.kind == Incident::Kind::restarted) {

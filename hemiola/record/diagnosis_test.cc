@@ -27,6 +27,18 @@ TEST(Diagnosis, Names_a_slow_node_and_its_host) {
             "same work, and the others waited 3 % of their time for it.");
 }
 
+TEST(Diagnosis, A_run_that_has_refused_a_machine_is_never_called_healthy) {
+  RunRecord run = three_equal_nodes();
+  run.facts.refused = {{"vm-2", "node 3 on vm-2 differs"}};
+  const Diagnosis diagnosis = diagnose(parse_record(to_text(to_json(run)), "the record"));
+  ASSERT_EQ(diagnosis.findings.size(), 1u);
+  EXPECT_EQ(diagnosis.findings[0].cause, Bottleneck::refusal);
+  EXPECT_EQ(diagnosis.findings[0].sentence,
+            "The run lacked the work of the nodes that were refused on vm-2.");
+  EXPECT_EQ(diagnosis.incidents,
+            std::vector<std::string>{"Refused on vm-2: node 3 on vm-2 differs."});
+}
+
 TEST(Diagnosis, A_slightly_slow_node_is_named_only_if_the_others_wait_much_for_it) {
   RunRecord run = three_equal_nodes();
   run.processes[2].step_times.seconds *= 1.5;

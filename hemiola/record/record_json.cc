@@ -161,6 +161,9 @@ Json facts_json(const RunFacts& facts) {
                                     {"is_measured", m.is_measured},
                                     {"problem", m.problem}});
   }
+  Json::Array refused;
+  for (const auto& [name, reason] : facts.refused)
+    refused.push_back(Json::Object{{"machine", name}, {"reason", reason}});
   return Json::Object{{"id", facts.id},
                       {"job", facts.job},
                       {"model", facts.model},
@@ -180,6 +183,7 @@ Json facts_json(const RunFacts& facts) {
                       {"dense_values", facts.dense_values},
                       {"tables", std::move(tables)},
                       {"machines", std::move(machines)},
+                      {"refused", std::move(refused)},
                       {"settings", Json::Object(facts.settings.begin(), facts.settings.end())},
                       {"written_settings",
                        Json::Array(facts.written_settings.begin(), facts.written_settings.end())}};
@@ -370,6 +374,10 @@ RunFacts facts_in(const Fields& fields) {
     facts.machines.push_back({m.text("name"), m.flag("takes_part"), m.number("share"),
                               m.number("step_with"), m.number("step_without"),
                               m.flag("is_measured"), m.text("problem")});
+  }
+  for (const Json& element : fields.list("refused")) {
+    const Fields refused = fields.nested(element);
+    facts.refused.push_back({refused.text("machine"), refused.text("reason")});
   }
   for (const auto& [key, value] : fields.entries("settings")) {
     facts.settings[replace_control_characters(key)] = fields.text_in(value, "settings");

@@ -11,6 +11,7 @@ const CAUSE_TITLES = {
   evaluation: "Evaluation",
   saving: "Saving",
   node_changes: "Membership changes",
+  refusal: "Refused nodes",
 };
 
 const stateBadge = (run) => element(`span.badge.${run.state}`, run.state);

@@ -64,9 +64,10 @@ record::RunFacts facts_of(const EngineConfig& config, const Declarations& declar
 }  // namespace
 
 RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
-                         record::NodeRecorder& recorder, double unix_time)
+                         record::NodeRecorder& recorder, double unix_time, Refusals refusals)
     : events_(*setup.events),
       recorder_(recorder),
+      refusals_(std::move(refusals)),
       folder_(flags.run_folder),
       created_at_(recorder.now()),
       next_write_ns_((created_at_ + kFirstWrite).ns),
@@ -97,6 +98,9 @@ std::optional<record::RunRecord> RecordFiles::write_record() {
   if (keeps_record_) return std::nullopt;
   facts_.generation = generation_;
   facts_.machines = recorder_.machines();
+  if (facts_.state != record::RunFacts::State::finished &&
+      facts_.state != record::RunFacts::State::stopped)
+    facts_.refused = refusals_();  // otherwise they are those of the summary
   if (fingerprint_of_file() != known_fingerprint_) {
     const auto other = record_in(folder_);
     if (other && other->facts.generation > facts_.generation) return std::nullopt;
@@ -177,6 +181,7 @@ void RecordFiles::write_result(const Summary& summary) {
     facts.state = summary.totals.ended_early ? State::stopped : State::finished;
     // A replay pays for the end of each epoch, which other records do not have.
     facts.epochs = summary.totals.has_epoch_loop ? static_cast<uint32_t>(summary.epochs.size()) : 0;
+    facts.refused = summary.refused;
     facts.rows_lost = summary.totals.history.rows.lost();
     // The summary counts only the failures since the run was last resumed.
     const record::RunRecord run{.processes = recorder_.processes()};

@@ -24,10 +24,12 @@ namespace hemiola::runtime {
 // Thread-safe.
 class RecordFiles {
  public:
+  using Refusals = std::function<std::vector<record::RefusedMachine>()>;
+
   // Adds the folder's record of the same run, if any, to `recorder`. `recorder` and `setup` must
   // outlive this. `unix_time` is in seconds, and 0 in a simulation.
   RecordFiles(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
-              record::NodeRecorder& recorder, double unix_time);
+              record::NodeRecorder& recorder, double unix_time, Refusals refusals);
 
   void set_generation(Generation generation) { generation_ = generation.value; }
   // While `keeps` is true, the files of an earlier attempt that finished are not replaced.
@@ -57,6 +59,7 @@ class RecordFiles {
 
   EventStream& events_;
   record::NodeRecorder& recorder_;
+  const Refusals refusals_;
   const std::string folder_;
   std::atomic<uint32_t> generation_ = 0;
   bool has_finished_record_ = false;  // set only by the constructor

@@ -377,14 +377,22 @@ RunReport& Node::report() {
   const auto before_summary = [this](Summary& summary) {
     if (attachment_.before_summary) attachment_.before_summary();
     summary.convictions = workers_[0]->program.convictions;
+    summary.refused = driver_.refusals();
+    // The launcher learns of a conviction only when the node has ended.
+    for (const Conviction& faulty : summary.convictions) {
+      if (std::ranges::count(summary.refused, faulty.machine, &record::RefusedMachine::name) == 0)
+        summary.refused.push_back(
+            {faulty.machine, fmt::format("node {} has computed wrongly", faulty.node)});
+    }
     if (checkpoints_) summary.checkpoints = checkpoints_->totals();
   };
   const bool continues = attachment_.flags.resume || !members_.empty();
   report_ = std::make_unique<RunReport>(setup_, attachment_.flags, declared(), driver_.simulated,
                                         continues, before_summary);
   if (!recorder_ || !setup_.config.writes_files) return *report_;
-  record_files_ = std::make_unique<RecordFiles>(setup_, attachment_.flags, declared(), *recorder_,
-                                                driver_.simulated ? 0 : driver_.unix_time());
+  record_files_ =
+      std::make_unique<RecordFiles>(setup_, attachment_.flags, declared(), *recorder_,
+                                    driver_.simulated ? 0 : driver_.unix_time(), driver_.refusals);
   report_->record_in(*recorder_, *record_files_);
   // Progress is reported by the wall clock, on which a simulation must not depend.
   if (!driver_.simulated) setup_.events->follow_progress();

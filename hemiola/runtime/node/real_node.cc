@@ -28,6 +28,7 @@
 #include "hemiola/transfer/state_machine.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/io/untrusted.h"
 #include "hemiola/unstable/launch.h"
 
 namespace hemiola::runtime {
@@ -58,6 +59,15 @@ FailureDomain failure_domain_of(const NodePlace& place) {
   std::string boot_id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot_id;
   return {.host = hash_bytes(boot_id), .machine = fleet::domain_of_address(place.address)};
+}
+
+std::vector<record::RefusedMachine> refusals_in(const std::string& file) {
+  const auto orders = fleet::decode_as<fleet::Orders>(read_regular_file(file));
+  if (!orders) return {};
+  std::vector<record::RefusedMachine> refused;
+  for (const auto& [machine, reason] : orders->refusals)
+    refused.push_back({replace_control_characters(machine), replace_control_characters(reason)});
+  return refused;
 }
 
 }  // namespace
@@ -106,7 +116,8 @@ Node::Driver RealNode::driver_for_node() {
           .counters = counters,
           .recording = recording,
           .unix_time = unix_time,
-          .on_standings = [this](const auto& standings) { progress_.on_standings(standings); }};
+          .on_standings = [this](const auto& standings) { progress_.on_standings(standings); },
+          .refusals = [this] { return refusals_in(place_.refusals_file); }};
 }
 
 void RealNode::read_startup_message(const Config& config) {

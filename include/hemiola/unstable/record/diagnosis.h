@@ -24,10 +24,11 @@ enum class Bottleneck : uint8_t {
   evaluation,    // evaluating the model has taken at least 30 % of the time
   saving,        // writing checkpoints or the model has taken at least 30 % of the time
   node_changes,  // adapting to nodes that failed, left or joined took at least 30 % of the time
+  refusal,       // RunFacts::refused is not empty
 };
-inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
-    "none",        "slow_node",   "stalls",     "slow_link", "hot_row",
-    "small_steps", "uneven_work", "evaluation", "saving",    "node_changes"};
+inline constexpr std::array<std::string_view, 11> kBottleneckNames = {
+    "none",        "slow_node",  "stalls", "slow_link",    "hot_row", "small_steps",
+    "uneven_work", "evaluation", "saving", "node_changes", "refusal"};
 
 struct Finding {
   Bottleneck cause = Bottleneck::none;
@@ -42,8 +43,8 @@ struct Finding {
 
 struct Diagnosis {
   std::vector<Finding> findings;  // never empty; the most important comes first
-  // A sentence for each node that has failed, left or joined, and one if a failure has made
-  // parameters lose their latest updates.
+  // A sentence for each refused machine, for each node that has failed, left or joined, and one if
+  // a failure has made parameters lose their latest updates.
   std::vector<std::string> incidents;
   std::vector<std::string> machines;  // a sentence about the gain from each of RunFacts::machines
 };

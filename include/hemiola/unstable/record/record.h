@@ -219,6 +219,12 @@ struct MachineFacts {
   std::string problem;  // a sentence, if it does not help
 };
 
+// A machine on which nodes were kept out of the job, because they differ, fail or compute wrongly.
+struct RefusedMachine {
+  std::string name;
+  std::string reason;  // one line
+};
+
 // What is known about the run as a whole.
 struct RunFacts {
   // A run is `stopped` if it has shut down early because it was asked to.
@@ -250,7 +256,8 @@ struct RunFacts {
   bool sums_in_float32 = false;  // those gradients are summed as floats, and not in fixed point
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;
-  std::vector<MachineFacts> machines;  // empty unless the job has several
+  std::vector<MachineFacts> machines;   // empty unless the job has several
+  std::vector<RefusedMachine> refused;  // since the launcher was last started
 
   std::map<std::string, std::string> settings;  // as text
   std::vector<std::string> written_settings;    // the keys of those that the user has set
