@@ -472,7 +472,7 @@ void ClusterStateMachine::report_link(const std::optional<LinkMeasured>& measure
 }
 
 void ClusterStateMachine::add_to_sum(ReducePart part, Instant now, Outbox& out) {
-  const std::string error = sum_tree_.add(std::move(part), now, out);
+  const std::string error = sum_tree_.add(std::move(part), out);
   if (!error.empty()) report_failure({Failed::What::worker, kNoWorker.value, error}, now, out);
 }
 

@@ -29,7 +29,7 @@ bool Reducer::covers(const ReducePart& part) const {
          uint64_t{part.worker.value - first_.value} + part.workers <= next_round_.size();
 }
 
-Reducer::Result Reducer::add(ReducePart part, Instant now) {
+Reducer::Result Reducer::add(ReducePart part) {
   HEMIOLA_CHECK(covers(part));
   const auto next_rounds =
       std::span(next_round_).subspan(part.worker.value - first_.value, part.workers);
@@ -39,7 +39,7 @@ Reducer::Result Reducer::add(ReducePart part, Instant now) {
     return {std::nullopt, fmt::format("worker {} called reduce {} instead of {}", part.worker.value,
                                       part.round, next)};
   }
-  const auto at = open_.try_emplace(part.round, Round{.since = now}).first;
+  const auto at = open_.try_emplace(part.round).first;
   Round& round = at->second;
   if (!round.parts.empty()) {
     const ReducePart& other = round.parts.begin()->second;
@@ -60,7 +60,7 @@ Reducer::Result Reducer::add(ReducePart part, Instant now) {
 std::optional<Reducer::Waiting> Reducer::waiting() const {
   if (open_.empty()) return std::nullopt;
   const auto& [number, round] = *open_.begin();
-  Waiting waiting{number, round.since, {}};
+  Waiting waiting{number, {}};
   for (uint32_t i = 0; i < next_round_.size(); ++i) {
     if (next_round_[i] <= number) waiting.missing.push_back(WorkerId{first_.value + i});
   }

@@ -25,19 +25,17 @@ class Reducer {
     std::string error;              // why the part is invalid; empty if it is not
   };
   // A `resent` part is ignored if it has been added before. REQUIRES: covers(part).
-  Result add(ReducePart part, Instant now);
+  Result add(ReducePart part);
 
   // The oldest incomplete round.
   struct Waiting {
     uint32_t round = 0;
-    Instant since;
     std::vector<WorkerId> missing;
   };
   std::optional<Waiting> waiting() const;
 
  private:
   struct Round {
-    Instant since;                         // when the first part arrived
     uint32_t workers = 0;                  // how many have contributed
     std::map<WorkerId, ReducePart> parts;  // by the first worker that each part covers
   };

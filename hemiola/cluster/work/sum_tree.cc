@@ -36,9 +36,9 @@ bool SumTree::expects(NodeId from, const ReducePart& part) const {
   return reducer_ && reducer_->covers(part) && std::ranges::count(children_, from) > 0;
 }
 
-std::string SumTree::add(ReducePart part, Instant now, Outbox& out) {
+std::string SumTree::add(ReducePart part, Outbox& out) {
   if (reducer_) {
-    Reducer::Result result = reducer_->add(std::move(part), now);
+    Reducer::Result result = reducer_->add(std::move(part));
     if (!result.sum) return result.error;
     part = std::move(*result.sum);
   }

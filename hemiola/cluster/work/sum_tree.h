@@ -42,7 +42,7 @@ class SumTree {
   bool expects(NodeId from, const ReducePart& part) const;
 
   // Takes the part of a local worker or a child. Returns why it is invalid, or an empty string.
-  [[nodiscard]] std::string add(ReducePart part, Instant now, Outbox& out);
+  [[nodiscard]] std::string add(ReducePart part, Outbox& out);
   // `body` is the encoded ReduceSum from the parent.
   void pass_down(uint32_t round, const Bytes& body, Outbox& out);
   void on_link_restored(NodeId peer, Outbox& out);

@@ -151,7 +151,7 @@ void WorkCoordinator::on_blocks_done(const BlocksDone& done, Instant now, Outbox
 }
 
 std::string WorkCoordinator::on_reduce_part(ReducePart part, Instant now, Outbox& out) {
-  Reducer::Result result = reducer_.add(std::move(part), now);
+  Reducer::Result result = reducer_.add(std::move(part));
   if (!result.sum) return result.error;
   block_reports_missing_ += result.sum->block_reports;
   complete_sum_ = std::move(result.sum);
