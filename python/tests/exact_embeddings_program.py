@@ -80,7 +80,7 @@ def own_loop(data, **options):
     return model
 
 
-def trainer(**arguments):
+def trainer(saves=False, **arguments):
     import transformers
     from hemiola.transformers import Trainer
 
@@ -94,6 +94,8 @@ def trainer(**arguments):
         max_grad_norm=0, report_to=[]) | arguments), train_dataset=examples(400, seed=1),
         eval_dataset=examples(60, seed=2), callbacks=[Faults()])
     made.train()
+    if saves:
+        made.save_model()
     return made.model
 
 

@@ -78,7 +78,11 @@ def test_the_rate_of_the_rows_follows_trainers_scheduler(monkeypatch):
 def test_a_checkpoint_of_a_framework_is_not_combined_with_other_rows():
     with pytest.raises(hemiola.Error, match="load_best_model_at_end"):
         program.trainer(load_best_model_at_end=True, save_steps=5)
-    program.lightning()
+    with pytest.warns(match="ckpt lacks the rows"):
+        program.lightning()
+    end_open_run()
+    with pytest.warns(match="output lacks the rows"):
+        program.trainer(max_steps=1, saves=True)
     end_open_run()
     with pytest.raises(hemiola.Error, match="ckpt_path"):
         program.lightning(ckpt_path=next(Path().glob("checkpoints/*.ckpt")))

@@ -339,6 +339,8 @@ class Strategy(SingleDeviceStrategy):
             follow(filepath)
 
         self._once(write)
+        if self.run:
+            self.run._warn_of_missing_rows(filepath)
 
     def remove_checkpoint(self, filepath: Any) -> None:
         def remove() -> None:

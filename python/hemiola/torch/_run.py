@@ -118,7 +118,9 @@ class Run(_run.Run, abc.ABC):
 
     def _warn_of_missing_rows(self, path: str | os.PathLike) -> None:
         names = dict.fromkeys(f"`{module.name}`" for module in embeddings_in(self.model))
-        if not names or self._has_warned_of_rows or not (self._has_state and self.is_writer):
+        if not names or self._has_warned_of_rows or not self.is_writer:
+            return
+        if self._engine.is_open and not self._has_state:
             return
         self._has_warned_of_rows = True
         listed = ", ".join([*names][:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")

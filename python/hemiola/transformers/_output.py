@@ -56,6 +56,7 @@ class SingleWriter:
             follow(target)
 
         self._collectives.once(write)
+        self._collectives.run._warn_of_missing_rows(target)
 
     def save_state(self) -> None:
         """Saves the TrainerState on one node."""
