@@ -109,6 +109,8 @@ void Workspace::queue_results() {
   if (is_shared()) return;
   for (const char* name : {"checkpoints", "model"})
     queue_.push_back({path_ + "/" + name, name, true});
+  for (const std::string& name : doubtful_folders_in(path_ + "/checkpoints"))
+    queue_.push_back({path_ + "/checkpoints/" + name, "checkpoints/" + name, true});
   for (const char* name : kReportFiles) queue_.push_back({path_ + "/" + name, name});
 }
 
@@ -196,8 +198,9 @@ void Workspace::on_process_end(bool as_leader) {
 }
 
 void Workspace::open(const Upload& upload) {
-  const std::string path =
-      upload.name == "checkpoints" ? newest_checkpoint_in(upload.path) : upload.path;
+  const std::string path = upload.has_manifest && upload.name.starts_with("checkpoints")
+                               ? newest_checkpoint_in(upload.path)
+                               : upload.path;
   sending_version_ =
       file_version(upload.has_manifest ? fs::path(path) / kManifestFile : fs::path(path));
   if (sending_version_ == 0 && upload.kept)

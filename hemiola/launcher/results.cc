@@ -62,8 +62,13 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
     if (offer.removes) throw Error("a checkpoint or model cannot be removed");
     // A manifest names only files beside it.
     const Manifest manifest = parse_manifest(offer.manifest, "the manifest");
-    const bool is_checkpoint = folder == "checkpoints" && manifest.sequence > 0;
-    const auto place = is_checkpoint ? place_for_checkpoint(manifest) : IncomingFiles::Place();
+    const bool is_doubtful = folder.parent_path() == "checkpoints" &&
+                             folder.filename().string().starts_with(kDoubtfulPrefix);
+    const bool is_checkpoint = (folder == "checkpoints" || is_doubtful) && manifest.sequence > 0;
+    IncomingFiles::Place place;
+    if (is_checkpoint)
+      place = is_doubtful ? place_for_doubtful(folder.filename(), manifest)
+                          : place_for_checkpoint(manifest);
     if (is_checkpoint && place.folder.empty()) return {};
     if (offer.files != manifest.files())
       throw Error("the files for " + offer.folder + " differ from their manifest");
@@ -101,6 +106,16 @@ IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest) const {
     ::unlink((run_ + "/summary.json").c_str());
   };
   return {path, to_json(manifest), checkpoints_, remove_outdated};
+}
+
+// It replaces that of an earlier dispute.
+IncomingFiles::Place Results::place_for_doubtful(const std::string& name, Manifest manifest) const {
+  const std::string folder = checkpoints_ + "/" + as_file_name(name);
+  refuse_special_file(folder);
+  const uint32_t number = manifest.sequence = next_sequence(folder);
+  const std::string path = folder + "/" + checkpoint_name(number);
+  refuse_special_file(path);
+  return {path, to_json(manifest), checkpoints_, [=] { remove_old(folder, number, 1, disk()); }};
 }
 
 std::optional<Manifest> Results::newest_checkpoint() const {

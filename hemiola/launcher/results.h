@@ -43,6 +43,7 @@ class Results {
 
  private:
   IncomingFiles::Place place_for_checkpoint(Manifest manifest) const;
+  IncomingFiles::Place place_for_doubtful(const std::string& name, Manifest manifest) const;
   std::optional<Manifest> newest_checkpoint() const;
   std::vector<std::filesystem::path> paths_meant_by(const std::filesystem::path& name) const;
 

@@ -78,6 +78,13 @@ std::vector<CheckpointPlace> checkpoints_in(const std::string& folder) {
   return places;
 }
 
+std::vector<std::string> doubtful_folders_in(const std::string& folder) {
+  std::vector<std::string> names = names_in(folder);
+  std::erase_if(names, [](const std::string& name) { return !name.starts_with(kDoubtfulPrefix); });
+  std::ranges::sort(names);
+  return names;
+}
+
 std::string checkpoints_of_run(const std::string& run) {
   const std::string path = run + "/checkpoints";
   if (!is_link(path)) return path;

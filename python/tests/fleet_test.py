@@ -844,6 +844,25 @@ def test_a_checkpoint_from_before_a_fault_outlasts_the_later_ones(network, fleet
     assert int(notes("epochs-good")[0]) > 1
 
 
+def test_both_sides_of_a_dispute_reach_the_launcher_and_displace_no_checkpoint(network, fleet):
+    fleet.listen("checkpoint.every=2 epochs", "checkpoint.keep=1")
+    good, bad = network.public("good"), network.public("bad")
+    agents = [fleet.add(good), fleet.add(bad)]
+    fleet.wait_until(lambda: list(fleet.run.glob("checkpoints/*/manifest.json")))
+    (bad.disk / "fault").write_text("1.5")
+    assert exit_codes(fleet.launcher, *agents) == [1, 1, 1]
+    folders = [path.parent.parent.name for path in fleet.run.glob("checkpoints/**/manifest.json")]
+    assert sorted(folders) == ["checkpoints", "doubtful-node-0", "doubtful-node-1"]
+
+    shutil.move(fleet.run, fleet.home.disk / "disputed")
+    last_epoch = int(notes("epochs-good")[-1])
+    Path("epochs-good").unlink()
+    fleet.listen("--resume=disputed/checkpoints/doubtful-node-0")
+    agent = fleet.add(good)
+    Path("finish").touch()
+    assert exit_codes(fleet.launcher, agent) == [0, 0] and int(notes("epochs-good")[0]) > last_epoch
+
+
 def test_a_newcomer_that_disagrees_with_the_only_member_is_refused_until_it_agrees(network, fleet):
     first, second = network.public("first"), network.public("second")
     fleet.listen()

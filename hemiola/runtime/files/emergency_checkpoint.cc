@@ -99,11 +99,22 @@ bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFl
   return decode_state_note(manifest.program_note).open.step >= steps;
 }
 
-void write_state(const std::string& path, const ProgramState& state, Manifest& manifest) {
-  Background writer(2, 1 << 20);
-  ProgramStateFiles files(path, state, disk(), writer);
-  writer.wait();
-  files.finish(manifest);
+// Returns its path.
+std::string write_program(const std::string& folder, Manifest manifest,
+                          const PositionTracker& position, const EpochRecords& records,
+                          ProgramModel& model) {
+  const ProgramState program = model.state_for_checkpoint();
+  manifest.nodes = manifest.workers = 1;
+  manifest.progress_log = ProgressLog(position.pass(), position.seconds(), position.encode());
+  manifest.progress_log->history().resumed_at = seconds(position.seconds());
+  manifest.epochs.assign(records.complete().begin(), records.complete().end());
+  make_folders(folder, disk());
+  return publish_checkpoint(folder, manifest, [&](const std::string& path) {
+    Background writer(2, 1 << 20);
+    ProgramStateFiles files(path, program, disk(), writer);
+    writer.wait();
+    files.finish(manifest);
+  });
 }
 
 }  // namespace
@@ -115,20 +126,29 @@ void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& r
   make_folders(folder, disk());
   const auto lock = try_to_lock(folder);
   if (has_checkpoint_of(model.steps_done(), folder, resumed)) return;
-
-  const ProgramState program = model.state_for_checkpoint();
-  Manifest manifest = checkpoints.base_manifest();
-  manifest.nodes = manifest.workers = 1;
-  manifest.progress_log = ProgressLog(position.pass(), position.seconds(), position.encode());
-  manifest.progress_log->history().resumed_at = seconds(position.seconds());
-  manifest.epochs.assign(records.complete().begin(), records.complete().end());
-  const std::string path = publish_checkpoint(
-      folder, manifest, [&](const std::string& into) { write_state(into, program, manifest); });
+  const std::string path =
+      write_program(folder, checkpoints.base_manifest(), position, records, model);
   events.log(Level::warning, fmt::format("an emergency checkpoint after {} steps is in {}",
                                          model.steps_done(), path));
   events.emit(CheckpointSaved{path});
 } catch (const std::exception& error) {
   events.log(Level::warning, std::string("cannot write an emergency checkpoint: ") + error.what());
+}
+
+// There is no CheckpointSaved, because a listener would take this for the run's newest checkpoint.
+void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& self,
+                               const PositionTracker& position, const EpochRecords& records,
+                               ProgramModel& model, EventStream& events) try {
+  const std::string name = fmt::format("{}{}", kDoubtfulPrefix, self.node.value);
+  const std::string folder = checkpoints.folder() + "/" + name;
+  write_program(folder, checkpoints.base_manifest(), position, records, model);
+  remove_old(folder, next_sequence(folder) - 1, 1, disk());
+  events.log(Level::warning,
+             fmt::format("{} has saved its state after {} steps as doubtful; to go on from there, "
+                         "pass --resume RUN/checkpoints/{}",
+                         self.description(), model.steps_done(), name));
+} catch (const std::exception& error) {
+  events.log(Level::warning, std::string("cannot write a doubtful checkpoint: ") + error.what());
 }
 
 void EmergencyCheckpoints::write(BlockedJob blocked, const LastBoundary::Copy& boundary,

@@ -47,5 +47,9 @@ class EmergencyCheckpoints {
 void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
                             const PositionTracker& position, const EpochRecords& records,
                             ProgramModel& model, EventStream& events);
+// Likewise after a dispute, but into a folder of its own, where only a resume that names it looks.
+void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& self,
+                               const PositionTracker& position, const EpochRecords& records,
+                               ProgramModel& model, EventStream& events);
 
 }  // namespace hemiola::runtime

@@ -44,6 +44,15 @@ std::string first_different_line(const std::string& text, const std::string& oth
   return from < text.size() ? text.substr(from, text.find('\n', from) - from) : "nothing further";
 }
 
+// A machine is represented by its first node, unless it is the only machine.
+bool is_side_of_dispute(const Member& node, const std::vector<Member>& members) {
+  const auto is_neighbour = [&](const Member& m) {
+    return m.domain.machine == node.domain.machine;
+  };
+  return std::ranges::all_of(members, is_neighbour) ||
+         std::ranges::find_if(members, is_neighbour)->node == node.node;
+}
+
 }  // namespace
 
 Error error_of_outcome(const JobOver& over) {
@@ -197,14 +206,21 @@ void Node::prepare_saving_alone(const JobOver& over) {
   const ErrorCode code = code_of(over);
   const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
                               (code == ErrorCode::job_failed && !over.node_only_failure);
-  if (!has_lost_nodes || !checkpoints_ || !declared().exact_steps() ||
-      declared().has_exact_tables())
-    return;
+  if (!checkpoints_ || !declared().exact_steps() || declared().has_exact_tables()) return;
   Worker& worker = *workers_[0];
-  worker.boundaries.write_alone = [this, &worker] {
-    write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, worker.position, worker.records,
-                           worker.program, *setup_.events);
-  };
+  const auto self = std::ranges::find(members_, self_, &Member::node);
+  if (has_lost_nodes) {
+    worker.boundaries.write_alone = [this, &worker] {
+      write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, worker.position,
+                             worker.records, worker.program, *setup_.events);
+    };
+  } else if (code == ErrorCode::disputed && self != members_.end() &&
+             is_side_of_dispute(*self, members_)) {
+    worker.boundaries.write_alone = [this, &worker, member = *self] {
+      write_doubtful_checkpoint(*checkpoints_, member, worker.position, worker.records,
+                                worker.program, *setup_.events);
+    };
+  }
 }
 
 void Node::watch_memory() {

@@ -25,6 +25,12 @@ std::string source_of_resume(const NodeSetup& setup, const std::string& requeste
   const std::string& run_folder = setup.flags.run_folder;
   const std::string from = run_folder.empty() ? resolve_run(runs, can_resume) : run_folder;
   if (!checkpoints_in(from + "/checkpoints").empty() || can_resume(from)) return from;
+  if (const auto doubtful = doubtful_folders_in(from + "/checkpoints"); !doubtful.empty()) {
+    throw Error(
+        fmt::format("{0} has only checkpoints that are doubtful; start without --resume, or name "
+                    "one, as in --resume {0}/checkpoints/{1}",
+                    from, doubtful[0]));
+  }
   throw Error(
       fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
                   "the folder of another run to --resume",

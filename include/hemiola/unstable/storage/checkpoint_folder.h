@@ -24,6 +24,11 @@ std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 // is assembled from these files.
 std::string part_file(uint32_t node);
 
+// After a dispute, each side has a folder of checkpoints among the others. Its name is this and the
+// node's number.
+inline constexpr std::string_view kDoubtfulPrefix = "doubtful-node-";
+std::vector<std::string> doubtful_folders_in(const std::string& folder);  // their names
+
 // The run's sub-folder `checkpoints`. With checkpoint.dir it is a symbolic link to a folder whose
 // name ends with the run's id. Throws Error for a link to any other place.
 std::string checkpoints_of_run(const std::string& run);
