@@ -32,4 +32,17 @@ struct Convictions {
   }
 };
 
+// The first node whose results differed from the others' without a verdict, in a job that had
+// promised equal bits.
+struct OtherBits {
+  std::string machine;
+  uint32_t node = 0;
+  uint64_t step = 0;  // in or after which that was seen, from 1
+
+  void write(Writer& out) const { out.put_text(machine).put(node).put(step); }
+  static OtherBits read(Reader& in) {
+    return {in.get_text(), in.get<uint32_t>(), in.get<uint64_t>()};
+  }
+};
+
 }  // namespace hemiola

@@ -113,6 +113,7 @@ enum class Kind : uint16_t {
   audit_answer = 0x0509,
   discard_sum = 0x050a,  // the node's work in this step must not count
   sum_discarded = 0x050b,
+  other_bits = 0x050c,  // a node's results have ended the promise of equal bits
   assignment = 0x0510,  // micro-batches for a node to compute
   claim = 0x0511,       // asks whether to add a micro-batch to the node's sum
   claim_answer = 0x0512,

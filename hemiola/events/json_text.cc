@@ -256,6 +256,11 @@ std::string to_json(const Summary& s) {
   for (const auto& [machine, node, step] : s.convictions)
     faulty.push_back(Json::Object{{"machine", machine}, {"node", node}, {"last_good_step", step}});
   if (!faulty.empty()) json.emplace_back("faulty", std::move(faulty));
+  if (const auto& other = s.other_bits) {
+    json.emplace_back(
+        "other_bits",
+        Json::Object{{"machine", other->machine}, {"node", other->node}, {"step", other->step}});
+  }
   json.emplace_back("rounds", Json::Object(s.totals.rounds.begin(), s.totals.rounds.end()));
   json.emplace_back("delays", delays_json(s.totals.delays));
   if (s.totals.ended_early) json.emplace_back("ended_early", true);

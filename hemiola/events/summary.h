@@ -130,6 +130,7 @@ struct Summary {
   std::optional<ResumedFrom> resumed;
   std::vector<Conviction> convictions;
   std::vector<record::RefusedMachine> refused;  // including those of `convictions`
+  std::optional<OtherBits> other_bits;
 
   // The epoch whose model the run delivers: `kept_epoch`, or else the last. Null if there is none.
   // Its metrics may be empty.

@@ -221,6 +221,10 @@ std::string result_lines(const Summary& s, const std::string& folder) {
         fmt::format("faulty:  node {} on {} was left out; the last step known to be good is {}\n",
                     node, machine, step);
   }
+  if (const auto& other = s.other_bits) {
+    text += fmt::format("bits:    not reproducible, because node {} on {} differed in step {}\n",
+                        other->node, other->machine, other->step);
+  }
   text += rounds_line(s.totals.rounds);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";
 }

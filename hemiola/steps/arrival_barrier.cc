@@ -11,6 +11,11 @@
 namespace hemiola::steps {
 namespace {
 
+constexpr const char* kUnregisteredState =
+    "after {} steps the model of {} differs from that of {}, which the job prefers, so this run is "
+    "not bitwise reproducible; look for a value that each node keeps for itself, such as a counter "
+    "of steps or a sum of losses (use the step's number and loss, or state())";
+
 std::string position_text(const Arrival& arrival) {
   const std::string what = arrival.is_step()
                                ? fmt::format("a step of {} micro-batches", arrival.micro_batches)
@@ -47,81 +52,71 @@ std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
   }
   if (arrival.model) {
     models_[node] = *arrival.model;
-    hashes_of_rest_[node] = arrival.hash_of_rest;
+    rests_[node] = arrival.rest;
   }
   repair_ = std::max(repair_, arrival.repair);
+  can_afford_repair_ = can_afford_repair_ && arrival.can_afford_repair;
+  jury_.note_promise(arrival.promises_equal_bits);
   wants_pause_ = wants_pause_ || arrival.wants_pause;
   waiting_.push_back(node);
   return {};
 }
 
-void ArrivalBarrier::on_state_received(NodeId node) {
+void ArrivalBarrier::on_state_received(NodeId node, Instant now) {
   need_state_.erase(node);
-  if (need_state_.empty()) donor_.reset();
+  if (need_state_.empty() && std::exchange(donor_, std::nullopt))
+    time_of_transfers_ = time_of_transfers_ + (now - transfer_began_);
 }
 
-void ArrivalBarrier::request_transfer(NodeId donor, Outbox& out) {
+void ArrivalBarrier::request_transfer(NodeId donor, Instant now, Outbox& out) {
   donor_ = donor;
+  transfer_began_ = now;
   out.send(donor, Kind::send_state,
            encode(SendState{++transfers_, {need_state_.begin(), need_state_.end()}}));
 }
 
-uint64_t ArrivalBarrier::hash_of(NodeId node) const {
-  return mix(models_.at(node).hash, hashes_of_rest_.at(node));
-}
-
-// A tie goes to the node with the lowest rank. Before the first step that node always wins, because
-// it may be the only one that has loaded pretrained weights.
-NodeId ArrivalBarrier::elect_model() const {
-  if (position_->steps_done == 0) return models_.begin()->first;
-  std::set<NodeId> all;
-  std::map<uint64_t, std::set<NodeId>> holders;
-  for (const auto& [node, model] : models_) all.insert(node), holders[hash_of(node)].insert(node);
-  return std::ranges::max(all, {},
-                          [&](NodeId node) { return jury_.votes_of(holders[hash_of(node)], all); });
-}
-
-void ArrivalBarrier::compare_models(Outbox& out) {
-  const auto is_like_first = [&](const auto& entry) {
-    return hash_of(entry.first) == hash_of(models_.begin()->first);
-  };
-  if (std::ranges::all_of(models_, is_like_first)) return;
+std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
+  if (models_.empty()) return std::nullopt;
+  std::map<NodeId, uint64_t> hashes;
+  for (const auto& [node, model] : models_) hashes[node] = mix(model.hash, rests_.at(node).hash);
+  // Before the first step, models differ simply because their initial values were random. The
+  // first node then wins, because it may be the only one that has loaded pretrained weights.
   const uint64_t steps = position_->steps_done;
   const auto verdict = jury_.vote(models_, [&](NodeId a, NodeId b) {
-    const ResultDigest &of_a = models_.at(a), &of_b = models_.at(b);
-    // Before the first step, models differ simply because their initial values were random.
-    return steps > 0 && of_a.hash != of_b.hash && hashes_of_rest_.at(a) == hashes_of_rest_.at(b) &&
-           (are_proven_alike(of_a, of_b) || are_far_apart(of_a, of_b));
+    return steps > 0 && rests_.at(a).is_like(rests_.at(b)) &&
+           are_far_apart(models_.at(a), models_.at(b));
   });
   has_verdict_ =
       verdict && jury_.announce(*verdict, models_, fmt::format("model after {} steps", steps), out);
-  if (has_verdict_) return;
+  if (has_verdict_) return std::nullopt;
 
-  const NodeId donor = verdict ? verdict->winner : elect_model();
-  std::set<NodeId> others;
+  const NodeId donor = verdict      ? verdict->winner
+                       : steps == 0 ? models_.begin()->first
+                                    : jury_.most_common(hashes);
   for (const auto& [node, model] : models_) {
-    if (hash_of(node) != hash_of(donor)) others.insert(node);
+    if (hashes.at(node) == hashes.at(donor)) continue;
+    const bool is_rounding = steps > 0 && rests_.at(node).is_like(rests_.at(donor)) &&
+                             distance(model, models_.at(donor)) <= kLargestDrift;
+    if (steps > 0 && !is_rounding) {
+      jury_.warn_of(
+          node, fmt::format(kUnregisteredState, steps, jury_.name_of(node), jury_.name_of(donor)),
+          out);
+    }
+    if (steps > 0) jury_.end_promise(node, donor, steps, out);
+    const bool is_wanted =
+        repair_ == Repair::of_all || (repair_ == Repair::of_leader && node == kLeader);
+    if (is_wanted && (!is_rounding || can_afford_repair_)) need_state_.insert(node);
   }
-  if (steps > 0 && !verdict && !std::exchange(has_warned_of_drift_, true)) {
-    out.log(Level::warning,
-            fmt::format("after {} steps the model of {} differs from that of {}, which the job "
-                        "prefers, so this run is not bitwise reproducible; either the script has "
-                        "unregistered state, such as its own counter of steps or sum of losses "
-                        "(use the step's number and loss, or state()), or the machines' "
-                        "processors or libraries round differently",
-                        steps, jury_.name_of(*others.begin()), jury_.name_of(donor)));
-  }
-  if (repair_ == Repair::of_leader) std::erase_if(others, [](NodeId n) { return n != kLeader; });
-  if (repair_ == Repair::none || others.empty()) return;
-  need_state_ = std::move(others);
-  request_transfer(donor, out);
+  return need_state_.empty() ? std::nullopt : std::optional(donor);
 }
 
-std::vector<NodeId> ArrivalBarrier::take_released(Outbox& out) {
+std::vector<NodeId> ArrivalBarrier::take_released(Instant now, Outbox& out) {
   if (waiting_.empty()) return {};
-  if (!need_state_.empty() && !donor_) request_transfer(waiting_.front(), out);
+  if (!need_state_.empty() && !donor_) request_transfer(waiting_.front(), now, out);
   const bool all_have_arrived = released_ + waiting_.size() == jury_.nodes();
-  if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) compare_models(out);
+  if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) {
+    if (const auto donor = compare_models(out)) request_transfer(*donor, now, out);
+  }
   if (has_verdict_) return {};
 
   std::vector<NodeId> released;
@@ -141,6 +136,8 @@ void ArrivalBarrier::end() {
   released_ = 0;
   models_.clear();
   repair_ = Repair::none;
+  can_afford_repair_ = true;
+  time_of_transfers_ = {};
   has_compared_ = wants_pause_ = false;
 }
 

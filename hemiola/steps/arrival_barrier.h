@@ -7,11 +7,11 @@
 //   before all have arrived, so nothing that it has computed in this step counts.
 // - A process without a model receives the state of the first program to arrive, and loads it when
 //   it reaches the same position. The job cannot get past that position without it.
-// - If the programs announce hashes of their models, the jury decides between weights that are far
-//   apart, or that differ although their nodes are proven to round alike. If the rest of the state
-//   differs too, such as the learning rate, the program is to blame. Any other difference is
-//   repaired: all nodes get the model that most machines have, or before the first step that of the
-//   first node.
+// - If the programs announce digests of their models, the jury decides between weights that are far
+//   apart, unless the rest of the state differs too, such as the learning rate: then the program is
+//   to blame. Any other difference is repaired: all nodes get the model that most machines have, or
+//   before the first step that of the first node. A difference that rounding explains is left until
+//   all programs can afford a repair.
 //
 // At a step, a program that has sent no hash and need not send its state proceeds at once, so it
 // does not wait for a slow node's optimizer update. Otherwise a program waits for all others.
@@ -43,38 +43,39 @@ class ArrivalBarrier {
   };
   // After a mismatch nobody proceeds in this generation.
   std::optional<Mismatch> on_arrival(NodeId node, const Arrival& arrival);
-  void on_state_received(NodeId node);
+  void on_state_received(NodeId node, Instant now);
   // Returns the nodes that may now proceed, and requests a state transfer if one is needed.
-  std::vector<NodeId> take_released(Outbox& out);
+  std::vector<NodeId> take_released(Instant now, Outbox& out);
+  Duration time_of_transfers() const { return time_of_transfers_; }  // at the current position
 
   // The announcement of the most senior program at the current position, if any has arrived.
   const std::optional<Arrival>& position() const { return position_; }
   bool all_have_proceeded() const { return released_ == jury_.nodes(); }
-  // At a step, this means that their models are equal once they have proceeded.
+  // At a step, this means that only rounding sets their models apart once they have proceeded.
   bool have_all_compared() const { return models_.size() == jury_.nodes(); }
   bool anyone_wants_pause() const { return wants_pause_; }
   // Forgets the arrivals, because the programs go on to the next position.
   void end();
 
  private:
-  uint64_t hash_of(NodeId node) const;  // of its whole state
-  NodeId elect_model() const;
-  void compare_models(Outbox& out);
-  void request_transfer(NodeId donor, Outbox& out);
+  std::optional<NodeId> compare_models(Outbox& out);  // returns the donor for a repair
+  void request_transfer(NodeId donor, Instant now, Outbox& out);
 
   Jury& jury_;
   std::set<NodeId> need_state_;  // nodes that have no model, or one that differs
   std::optional<NodeId> donor_;  // the node that is sending its state to `need_state_`
   uint32_t transfers_ = 0;
-  bool has_warned_of_drift_ = false;
+  Instant transfer_began_;
   bool has_verdict_ = false;  // then nobody proceeds in this generation
 
   // At the current position.
   std::optional<Arrival> position_;
   NodeId most_senior_;
   ResultDigests models_;
-  std::map<NodeId, uint64_t> hashes_of_rest_;
+  std::map<NodeId, RestOfState> rests_;
   Repair repair_ = Repair::none;
+  bool can_afford_repair_ = true;
+  Duration time_of_transfers_;
   std::vector<NodeId> waiting_;  // they have arrived, and may not proceed yet
   size_t released_ = 0;
   bool has_compared_ = false;

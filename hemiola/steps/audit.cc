@@ -3,15 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
+#include "hemiola/core/random.h"
 #include "hemiola/steps/messages.h"
 
 namespace hemiola::steps {
 
-Audit::Audit(Jury& jury, uint64_t step, uint32_t index, Outbox& out)
-    : jury_(jury), step_(step), index_(index) {
+Audit::Audit(Jury& jury, uint64_t step, uint32_t micro_batches, Outbox& out)
+    : jury_(jury), step_(step), micro_batches_(micro_batches) {
   std::set<NodeId> all;
   for (NodeId node{0}; node.value < jury.nodes(); ++node.value) all.insert(node);
   ask(all, out);
@@ -19,93 +19,112 @@ Audit::Audit(Jury& jury, uint64_t step, uint32_t index, Outbox& out)
 
 void Audit::ask(const std::set<NodeId>& nodes, Outbox& out) {
   awaited_ = nodes;
-  const Bytes request = encode(AuditRequest{index_, ++round_ == 1});
+  ++round_;
+  const uint64_t first = mix(step_, 0) % micro_batches_;
+  const uint32_t offset = is_round_of_other_micro_batch() ? round_ - 1 : 0;
+  const auto index = static_cast<uint32_t>((first + offset) % micro_batches_);
+  const Bytes request = encode(AuditRequest{index, round_ == 1});
   for (const NodeId node : nodes) out.send(node, Kind::audit_request, request);
 }
 
 void Audit::on_answer(NodeId node, ResultDigest digest, Outbox& out) {
   require_well_formed(awaited_.erase(node) == 1);
-  if (const auto before = latest_.find(node); before != latest_.end()) {
-    if (before->second.hash != digest.hash) unrepeatable_.insert(node);
-    if (are_far_apart(before->second, digest)) erratic_.insert(node);
+  if (is_round_of_other_micro_batch()) {
+    ResultDigest& all = of_others_[node];
+    all.hash = mix(all.hash, digest.hash);
+    all.sketch.insert(all.sketch.end(), digest.sketch.begin(), digest.sketch.end());
+  } else {
+    if (round_ == 1) first_hashes_[node] = digest.hash;
+    if (round_ > 1 && are_far_apart(latest_.at(node), digest)) erratic_.insert(node);
+    latest_[node] = std::move(digest);
   }
-  latest_[node] = std::move(digest);
   if (awaited_.empty()) end_round(out);
 }
 
-bool Audit::contradict(NodeId a, NodeId b) const {
-  const ResultDigest &of_a = latest_.at(a), &of_b = latest_.at(b);
-  if (of_a.hash == of_b.hash || of_a.rounding != of_b.rounding) return false;
-  const bool are_repeatable = !unrepeatable_.contains(a) && !unrepeatable_.contains(b);
-  return are_far(a, b) || (are_repeatable && are_proven_alike(of_a, of_b));
+bool Audit::are_far(NodeId a, NodeId b) const {
+  const bool has_others = of_others_.contains(a) && of_others_.contains(b);
+  return are_far_apart(latest_.at(a), latest_.at(b)) &&
+         (!has_others || are_far_apart(of_others_.at(a), of_others_.at(b)));
 }
 
-// Nodes that round differently say nothing about whether a class is repeatable.
-std::set<NodeId> Audit::parties_of_repeatable_classes() const {
-  std::map<uint64_t, std::set<NodeId>> classes;
-  for (const NodeId node : parties_) classes[latest_.at(node).rounding].insert(node);
-  std::set<NodeId> found;
-  for (const auto& [rounding, nodes] : classes) {
-    std::set<NodeId> unrepeatable;
-    std::ranges::set_intersection(nodes, unrepeatable_,
-                                  std::inserter(unrepeatable, unrepeatable.end()));
-    if (jury_.votes_of(unrepeatable, nodes) < 2) found.insert(nodes.begin(), nodes.end());
+// Nodes of other rounding classes say nothing about that.
+bool Audit::has_random_program(NodeId node) const {
+  std::set<NodeId> alike, erratic;
+  for (const NodeId party : parties_) {
+    if (latest_.at(party).rounding != latest_.at(node).rounding) continue;
+    alike.insert(party);
+    if (erratic_.contains(party)) erratic.insert(party);
   }
-  return found;
+  return !erratic.empty() && jury_.votes_of(erratic, alike) > 1;
+}
+
+bool Audit::contradict(NodeId a, NodeId b) const {
+  return parties_.contains(a) && parties_.contains(b) &&
+         latest_.at(a).rounding == latest_.at(b).rounding && are_far(a, b) &&
+         !has_random_program(a);
 }
 
 void Audit::end_round(Outbox& out) {
-  const auto contradict = std::bind_front(&Audit::contradict, this);
-  if (is_in_first_round()) {
-    parties_ = Jury::parties(latest_,
-                             [&](NodeId a, NodeId b) { return contradict(a, b) || are_far(a, b); });
-    is_open_ = !parties_.empty();
-    if (is_open_) ask(parties_, out);
-    return;
+  if (round_ > 1 + other_rounds_) return end_repetition(out);
+  if (round_ == 1) {
+    parties_ = Jury::parties(latest_, std::bind_front(&Audit::are_far, this));
+    if (!Jury::parties(latest_, std::bind_front(&Audit::contradict, this)).empty())
+      other_rounds_ = std::min(kOtherMicroBatches, micro_batches_ - 1);
   }
-  const std::set<NodeId> judged = parties_of_repeatable_classes();
-  const auto verdict = jury_.vote(
-      latest_,
-      [&](NodeId a, NodeId b) {
-        return judged.contains(a) && judged.contains(b) && contradict(a, b);
-      },
-      unrepeatable_);
+  if (!parties_.empty()) return ask(parties_, out);
+  close_without_verdict(out);
+}
+
+void Audit::end_repetition(Outbox& out) {
+  const auto verdict = jury_.vote(latest_, std::bind_front(&Audit::contradict, this), erratic_);
   calm_rounds_ = verdict ? 0 : calm_rounds_ + 1;
   if (verdict && ++rounds_in_dispute_ == kRoundsToConvict) {
     was_useful_ = false;
     is_open_ =
         jury_.announce(*verdict, latest_, fmt::format("gradient in step {}", step_ + 1), out);
+    if (!is_open_) jury_.end_promise(verdict->losers[0], verdict->winner, step_ + 1, out);
     return;
   }
   // A fault may come and go.
   const bool may_recur = calm_rounds_ < kRoundsToAcquit &&
                          jury_.votes_of(erratic_, parties_) == 1 &&
-                         judged.contains(*erratic_.begin());
+                         !has_random_program(*erratic_.begin());
   if (verdict || may_recur) return ask(parties_, out);
   close_without_verdict(out);
 }
 
 void Audit::close_without_verdict(Outbox& out) {
   is_open_ = false;
+  const NodeId common = jury_.most_common(first_hashes_);
+  const auto other = std::ranges::find_if(
+      first_hashes_, [&](const auto& entry) { return entry.second != first_hashes_.at(common); });
+  if (other == first_hashes_.end()) return;
+  const auto named = parties_.empty() ? std::nullopt : warn_of_large_distances(out);
+  jury_.end_promise(named.value_or(other->first), common, step_ + 1, out);
+}
+
+std::optional<NodeId> Audit::warn_of_large_distances(Outbox& out) {
   if (jury_.votes_of(erratic_, parties_) > 1) {
     was_useful_ = false;
-    return out.log(
-        Level::warning,
-        "a micro-batch has another gradient each time that it is computed, so the result "
-        "depends on the nodes, and they cannot check each other; to change that, draw "
-        "all random numbers from the global generators");
+    jury_.warn_of(*erratic_.rbegin(),
+                  "a micro-batch has another gradient each time that it is computed, so the result "
+                  "depends on the nodes, and they cannot check each other; to change that, draw "
+                  "all random numbers from the global generators",
+                  out);
+    return *erratic_.rbegin();
   }
   if (!erratic_.empty()) {
     const NodeId node = *erratic_.begin();
-    return jury_.warn_of(
+    jury_.warn_of(
         node,
         fmt::format("{} got different gradients for the same micro-batch in step {}; unless the "
                     "script has a random generator of its own, that machine may be faulty",
                     jury_.name_of(node), step_ + 1),
         out);
+    return node;
   }
   const auto guess = jury_.vote(latest_, std::bind_front(&Audit::are_far, this));
-  if (!guess) return;
+  if (!guess) return std::nullopt;
   for (const NodeId node : guess->losers) {
     jury_.warn_of(node,
                   fmt::format("the gradient of {} in step {} is far from that of {}; unless they "
@@ -114,6 +133,7 @@ void Audit::close_without_verdict(Outbox& out) {
                               jury_.name_of(node), step_ + 1, jury_.name_of(guess->winner)),
                   out);
   }
+  return guess->losers[0];
 }
 
 }  // namespace hemiola::steps

@@ -1,15 +1,20 @@
 // Has all nodes compute the same micro-batch, and compares their gradients. It runs on the leader.
 //
-// A single difference proves nothing, because a program may have randomness of its own, and kernels
-// need not be deterministic. So the nodes that differ compute the micro-batch again and again:
+// A small difference only ends the promise of equal bits. A large one proves nothing by itself, so
+// the nodes that have it go on:
 //
-// - If two of them contradict themselves, it is the program that is not repeatable.
-// - If nodes that should round alike differ kRoundsToConvict times before that, the jury votes.
-//   Randomness that strikes all nodes alike gets so far with a chance of about 2^-19.
-// - Between all others, a large distance only causes a warning.
+// 1. They compute other micro-batches. Rounding can move a single gradient far, such as a tiny one
+//    of examples that are learnt already, but a fault moves the others too.
+// 2. They repeat the first one, because a program may have randomness of its own. If two machines
+//    contradict themselves, it has. If the nodes differ kRoundsToConvict times before that, the
+//    jury votes. Randomness that strikes all nodes alike gets so far with a chance of about 2^-19.
+//
+// Nodes of different rounding classes may draw other random numbers, and so only get a warning.
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <set>
 
 #include "hemiola/steps/jury.h"
@@ -18,15 +23,16 @@ namespace hemiola::steps {
 
 class Audit {
  public:
+  static constexpr uint32_t kOtherMicroBatches = 7;  // at most
   static constexpr uint32_t kRoundsToConvict = 20;
   static constexpr uint32_t kRoundsToAcquit = 32;  // in a row, without a large distance
 
-  // Asks all nodes. Their models must be equal, and `jury` must outlive this.
-  Audit(Jury& jury, uint64_t step, uint32_t index, Outbox& out);
+  // Asks all nodes. They must have compared their models, and `jury` must outlive this.
+  Audit(Jury& jury, uint64_t step, uint32_t micro_batches, Outbox& out);
 
   void on_answer(NodeId node, ResultDigest digest, Outbox& out);
 
-  bool is_in_first_round() const { return round_ == 1; }
+  uint32_t rounds() const { return round_; }  // that have begun
   // It stays open after a verdict, so the step is not committed in this generation.
   bool is_open() const { return is_open_; }
   // Whether further audits can be expected to tell anything new.
@@ -34,22 +40,26 @@ class Audit {
 
  private:
   void ask(const std::set<NodeId>& nodes, Outbox& out);
-  std::set<NodeId> parties_of_repeatable_classes() const;
+  bool is_round_of_other_micro_batch() const { return round_ > 1 && round_ <= 1 + other_rounds_; }
   void end_round(Outbox& out);
+  void end_repetition(Outbox& out);
+  bool are_far(NodeId a, NodeId b) const;
   bool contradict(NodeId a, NodeId b) const;
-  bool are_far(NodeId a, NodeId b) const { return are_far_apart(latest_.at(a), latest_.at(b)); }
+  bool has_random_program(NodeId node) const;
   void close_without_verdict(Outbox& out);
+  std::optional<NodeId> warn_of_large_distances(Outbox& out);  // returns one of these nodes
 
   Jury& jury_;
   const uint64_t step_;
-  const uint32_t index_;
+  const uint32_t micro_batches_;
   bool is_open_ = true, was_useful_ = true;
-  uint32_t round_ = 0, rounds_in_dispute_ = 0, calm_rounds_ = 0;
+  uint32_t round_ = 0, other_rounds_ = 0, rounds_in_dispute_ = 0, calm_rounds_ = 0;
   std::set<NodeId> awaited_;
-  std::set<NodeId> parties_;  // they differed in the first round
-  ResultDigests latest_;
-  // The nodes that have contradicted themselves, and those that have done so by a large distance.
-  std::set<NodeId> unrepeatable_, erratic_;
+  std::set<NodeId> parties_;  // they were far apart in the first round
+  ResultDigests latest_;      // of the first micro-batch
+  ResultDigests of_others_;   // of the other micro-batches together
+  std::map<NodeId, uint64_t> first_hashes_;
+  std::set<NodeId> erratic_;  // they have been far from their own previous result
 };
 
 }  // namespace hemiola::steps

@@ -59,6 +59,8 @@ struct Arrive : StepCall {
   Answer answer = Answer::proceed;      // out
   std::optional<Snapshot> snapshot;     // out
   std::vector<Conviction> convictions;  // out: those since the last arrival
+  std::optional<OtherBits> other_bits;  // out: likewise
+  Duration time_of_transfers;           // out: see Proceed
 };
 
 // Completes when the nodes that need the program's state have received it.

@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <tuple>
 
-#include "hemiola/core/random.h"
-
 namespace hemiola::steps {
 namespace {
 
@@ -59,7 +57,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       on_arrival(message.from, decode<Arrival>(message.body), now, out);
       break;
     case Kind::state_received:
-      barrier_.on_state_received(message.from);
+      barrier_.on_state_received(message.from, now);
       planner_->set_has_model(message.from, true);
       cluster_.defer_departures(!barrier_.all_have_model());
       break;
@@ -211,7 +209,8 @@ bool Coordinator::is_audit_due(Instant now) const {
   double slowest = 0;
   for (NodeId node{0}; node.value < nodes_; ++node.value)
     slowest = std::max(slowest, scheduler_.speed_of(node).seconds());
-  return needs_audit_ || (now - last_audit_).seconds() * options_.tuning.audit_budget >= slowest;
+  return needs_audit_ || (now - last_audit_).seconds() * options_.tuning.audit_budget >=
+                             slowest * rounds_of_last_audit_;
 }
 
 void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out) {
@@ -221,14 +220,16 @@ void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, 
   if (!audit_ || !audit_->is_open())
     return second_opinions_.on_answer(node, std::move(answer), out);
   // It need not wait for the others, because its sum would be dropped with it.
-  if (audit_->is_in_first_round()) scheduler_.set_idle(node);
+  if (audit_->rounds() == 1) scheduler_.set_idle(node);
   audit_->on_answer(node, std::move(answer.digest), out);
   are_audits_useful_ = audit_->was_useful();
+  rounds_of_last_audit_ = audit_->rounds();
 }
 
 void Coordinator::on_sum_discarded(NodeId node, Instant now) {
   require_well_formed(second_opinions_.is_suspect(node));
   second_opinions_.on_sum_discarded();
+  needs_audit_ = true;
   std::erase_if(reports_, [node](const auto& entry) { return entry.second.sender == node; });
   sample_.nodes[node.value].micro_batches = 0;
   assign_again(now);
@@ -244,14 +245,15 @@ void Coordinator::assign_again(Instant now) {
 void Coordinator::advance(Instant now, Outbox& out) {
   if (has_failed_ || outcome_ || !barrier_.position()) return;
   const Arrival position = *barrier_.position();
-  const std::vector<NodeId> released = barrier_.take_released(out);
-  for (const NodeId node : released) out.send(node, Kind::proceed, {});
+  const std::vector<NodeId> released = barrier_.take_released(now, out);
+  for (const NodeId node : released)
+    out.send(node, Kind::proceed, encode(Proceed{barrier_.time_of_transfers()}));
   if (!position.is_step()) {
     if (barrier_.all_have_proceeded()) barrier_.end();
     return;
   }
   if (!released.empty() && is_audit_due(now)) {
-    audit_.emplace(jury_, open_.step, mix(open_.step, 0) % position.micro_batches, out);
+    audit_.emplace(jury_, open_.step, position.micro_batches, out);
     last_audit_ = now;
     needs_audit_ = false;
   } else {

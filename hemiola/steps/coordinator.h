@@ -91,9 +91,10 @@ class Coordinator {
   uint32_t steps_ended_ = 0;
   bool is_warm_ = false;  // see StepSample::is_untypical
   Instant last_step_ended_;
-  bool needs_audit_ = false;  // because of a node's status
+  bool needs_audit_ = false;  // because of a node's status, or of a discarded sum
   bool are_audits_useful_ = true;
   Instant last_audit_;  // or when the generation began
+  uint32_t rounds_of_last_audit_ = 1;
 
   // The state of the open step.
   StepSample sample_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 #include <tuple>
+#include <utility>
 
 #include "hemiola/core/conviction.h"
 
@@ -38,16 +39,13 @@ std::set<NodeId> Jury::parties(const ResultDigests& digests, const Contradict& c
 }
 
 std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict& contradict,
-                                  const std::set<NodeId>& unrepeatable) const {
+                                  const std::set<NodeId>& erratic) const {
   const std::set<NodeId> disputants = parties(digests, contradict);
   if (disputants.empty()) return std::nullopt;
-  // A node that rounds differently can decide only between results that are far apart.
-  const auto sides_with = [&](NodeId node, NodeId party) {
-    const ResultDigest& own = digests.at(node);
-    if (own.hash == digests.at(party).hash) return true;
-    return !contradict(node, party) && !are_far_apart(own, digests.at(party)) &&
-           std::ranges::any_of(disputants, [&](NodeId rival) {
-             return contradict(party, rival) && are_far_apart(own, digests.at(rival));
+  const auto sides_with = [&](const ResultDigest& own, NodeId party) {
+    const double to_party = distance(own, digests.at(party));
+    return to_party <= kHarmfulDistance && std::ranges::none_of(disputants, [&](NodeId rival) {
+             return contradict(party, rival) && distance(own, digests.at(rival)) < to_party;
            });
   };
   std::map<NodeId, std::tuple<size_t, bool>> support;
@@ -55,8 +53,7 @@ std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict
   for (const NodeId party : disputants) {
     std::set<NodeId> supporters;
     for (const auto& [node, digest] : digests) {
-      if (unrepeatable.contains(party) || unrepeatable.contains(node) || !sides_with(node, party))
-        continue;
+      if (erratic.contains(party) || erratic.contains(node) || !sides_with(digest, party)) continue;
       supporters.insert(node);
       has_member[party] |= disputants.contains(node) && !digest.is_newcomer;
     }
@@ -64,6 +61,7 @@ std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict
   }
   const auto rank = [&](NodeId party) { return std::pair(support[party], has_member[party]); };
   Verdict verdict{.winner = std::ranges::max(disputants, {}, rank)};
+  if (erratic.contains(verdict.winner)) return std::nullopt;
   for (const NodeId party : disputants) {
     if (!contradict(party, verdict.winner)) continue;
     verdict.losers.push_back(party);
@@ -76,11 +74,16 @@ std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict
   return verdict;
 }
 
+NodeId Jury::most_common(const std::map<NodeId, uint64_t>& hashes) const {
+  std::set<NodeId> all;
+  std::map<uint64_t, std::set<NodeId>> holders;
+  for (const auto& [node, hash] : hashes) all.insert(node), holders[hash].insert(node);
+  return std::ranges::max(all, {},
+                          [&](NodeId node) { return votes_of(holders[hashes.at(node)], all); });
+}
+
 bool Jury::announce(const Verdict& verdict, const ResultDigests& digests,
                     const std::string& subject, Outbox& out) {
-  const auto send_to_all = [&](Kind kind, const Bytes& body) {
-    for (NodeId node{0}; node.value < nodes(); ++node.value) out.send(node, kind, body);
-  };
   Convictions convictions;
   std::map<NodeId, StepsFailed> failures;
   for (const NodeId loser : verdict.losers) {
@@ -91,10 +94,10 @@ bool Jury::announce(const Verdict& verdict, const ResultDigests& digests,
       warn_of(loser, difference, out);
     } else if (verdict.kind == Verdict::Kind::tie) {
       const std::string why = fmt::format(
-          "{}, and no other machine can say which is right, so the job stops without saving; they "
-          "last agreed after {} steps; {}",
+          "{}, and no other machine can say which is right, so the job stops; they last agreed "
+          "after {} steps; resume with one of them, or with a third; {}",
           difference, good, kCauses);
-      send_to_all(Kind::steps_failed, encode(StepsFailed{why, ErrorCode::disputed}));
+      send_to_all(Kind::steps_failed, encode(StepsFailed{why, ErrorCode::disputed}), out);
       return true;
     } else if (verdict.kind == Verdict::Kind::refusal) {
       failures.insert({loser,
@@ -111,7 +114,7 @@ bool Jury::announce(const Verdict& verdict, const ResultDigests& digests,
     }
   }
   if (!convictions.all.empty()) {
-    send_to_all(Kind::convictions, encode(convictions));
+    send_to_all(Kind::convictions, encode(convictions), out);
     add_neighbours(failures);
   }
   for (const auto& [node, failure] : failures) out.send(node, Kind::steps_failed, encode(failure));
@@ -131,6 +134,24 @@ void Jury::add_neighbours(std::map<NodeId, StepsFailed>& failures) const {
 
 void Jury::warn_of(NodeId node, const std::string& text, Outbox& out) {
   if (warned_of_.insert(node).second) out.log(Level::warning, text);
+}
+
+void Jury::end_promise(NodeId node, NodeId other, uint64_t step, Outbox& out) {
+  if (!std::exchange(promises_equal_bits_, false)) return;
+  const Member& member = members_[node.value];
+  send_to_all(Kind::other_bits, encode(OtherBits{member.machine_name(), member.node.value, step}),
+              out);
+  if (warned_of_.contains(node)) return;
+  out.log(
+      Level::warning,
+      fmt::format("{} differs from {} in step {}, so this run is not bitwise reproducible; "
+                  "the difference is small, as from other processors, libraries or threads, "
+                  "kernels that are chosen by timing, or a value that each node keeps for itself",
+                  name_of(node), name_of(other), step));
+}
+
+void Jury::send_to_all(Kind kind, const Bytes& body, Outbox& out) const {
+  for (NodeId node{0}; node.value < nodes(); ++node.value) out.send(node, kind, body);
 }
 
 }  // namespace hemiola::steps

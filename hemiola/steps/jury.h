@@ -1,8 +1,9 @@
-// Decides who is right when the nodes' digests contradict each other, and announces the verdict.
+// Decides who is right when the nodes' results are far apart, and announces the verdict.
 //
 // A machine has one vote however many nodes it has, because they share its faults. Only in a
-// dispute within one machine does each of its nodes vote. A node that contradicts itself has no
-// vote. If the votes are equal, a finite result wins, and then that of a node that is no newcomer.
+// dispute within one machine does each of its nodes vote. A node votes for the nearest result,
+// and has no vote if it is erratic, that is, contradicts itself. If the votes are equal, a finite
+// result wins, and then that of a node that is no newcomer.
 #pragma once
 
 #include <functional>
@@ -47,9 +48,11 @@ class Jury {
 
   // The nodes that contradict another.
   static std::set<NodeId> parties(const ResultDigests& digests, const Contradict& contradict);
-  // Empty if there are no parties.
+  // Empty if there are no parties, or only erratic ones.
   std::optional<Verdict> vote(const ResultDigests& digests, const Contradict& contradict,
-                              const std::set<NodeId>& unrepeatable = {}) const;
+                              const std::set<NodeId>& erratic = {}) const;
+  // The node whose hash most machines have. A tie goes to the lowest rank.
+  NodeId most_common(const std::map<NodeId, uint64_t>& hashes) const;
 
   // `subject` is such as "model after 32 steps". Returns false if the job may go on, because it
   // only warns. Otherwise the losers' machines fail, or after a tie all nodes, which ends the
@@ -59,12 +62,19 @@ class Jury {
   // Warns of each node only once.
   void warn_of(NodeId node, const std::string& text, Outbox& out);
 
+  // Called for each program, which knows whether the promise has ended before.
+  void note_promise(bool promises_equal_bits) { promises_equal_bits_ &= promises_equal_bits; }
+  // For any difference without a verdict. It warns unless there has been a warning of `node`.
+  void end_promise(NodeId node, NodeId other, uint64_t step, Outbox& out);
+
  private:
+  void send_to_all(Kind kind, const Bytes& body, Outbox& out) const;
   void add_neighbours(std::map<NodeId, StepsFailed>& failures) const;
 
   const std::vector<Member> members_;
   const bool only_warns_;
   std::set<NodeId> warned_of_;
+  bool promises_equal_bits_ = true;
 };
 
 }  // namespace hemiola::steps

@@ -29,7 +29,7 @@ std::string verdict_on(const std::vector<Ballot>& ballots) {
                      .is_newcomer = ballot.is_newcomer};
   }
   const auto verdict = Jury(members, false).vote(digests, [&](NodeId a, NodeId b) {
-    return digests[a].hash != digests[b].hash && digests[a].rounding == digests[b].rounding;
+    return are_far_apart(digests[a], digests[b]) && digests[a].rounding == digests[b].rounding;
   });
   if (!verdict) return "none";
   std::string text = std::array{"conviction of", "refusal of", "tie with"}[int(verdict->kind)];
@@ -51,9 +51,10 @@ TEST(Jury, Equal_votes_go_to_the_finite_result_and_then_to_the_member) {
   EXPECT_EQ(verdict_on({{0, NAN}, {1, 1}, {2, 2}}), "tie with 2");
 }
 
-TEST(Jury, A_machine_that_rounds_differently_decides_only_between_results_that_are_far_apart) {
-  EXPECT_EQ(verdict_on({{0, 2}, {1, 1}, {2, 1.001, false, true}}), "conviction of 0");
-  EXPECT_EQ(verdict_on({{0, 1.002}, {1, 1}, {2, 1.001, false, true}}), "tie with 1");
+TEST(Jury, A_machine_votes_for_the_nearest_result_unless_all_are_far) {
+  EXPECT_EQ(verdict_on({{0, 1.4}, {1, 1}, {2, 1.1}}), "conviction of 0");
+  EXPECT_EQ(verdict_on({{0, 2}, {1, 1}, {2, 1.1, false, true}}), "conviction of 0");
+  EXPECT_EQ(verdict_on({{0, 2}, {1, 1}, {2, 5, false, true}}), "tie with 1");
 }
 
 }  // namespace

@@ -49,13 +49,20 @@ void Arrival::write(Writer& out) const {
   out.put(operations_done).put(steps_done).put(micro_batches);
   out.put(model.has_value());
   if (model) model->write(out);
-  out.put(hash_of_rest).put(repair).put(wants_pause).put_text(loop);
+  out.put(rest.hash)
+      .put_all<double>(rest.norms)
+      .put(repair)
+      .put(can_afford_repair)
+      .put(promises_equal_bits);
+  out.put(wants_pause).put_text(loop);
 }
 Arrival Arrival::read(Reader& in) {
   Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
   if (in.get<bool>()) arrival.model = ResultDigest::read(in);
-  arrival.hash_of_rest = in.get<uint64_t>();
+  arrival.rest = {in.get<uint64_t>(), in.get_all<double>()};
   arrival.repair = in.get<Repair>();
+  arrival.can_afford_repair = in.get<bool>();
+  arrival.promises_equal_bits = in.get<bool>();
   arrival.wants_pause = in.get<bool>();
   arrival.loop = in.get_text();
   return arrival;

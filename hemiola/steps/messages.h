@@ -90,8 +90,10 @@ struct Arrival {
   uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
   std::optional<ResultDigest> model = {};  // of its weights, if the nodes compare their models here
-  uint64_t hash_of_rest = 0;               // of the state
+  RestOfState rest = {};
   Repair repair = Repair::none;
+  bool can_afford_repair = false;  // see Tuning::repair_budget
+  bool promises_equal_bits = false;
   bool wants_pause = false;  // asks the leader to set StepOutcome::pause
   // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.
   std::string loop = {};
@@ -99,6 +101,14 @@ struct Arrival {
   bool is_step() const { return micro_batches > 0; }
   void write(Writer& out) const;
   static Arrival read(Reader& in);
+};
+
+// Kind::proceed, leader -> node, answers an Arrival.
+struct Proceed {
+  Duration time_of_transfers;  // of states, so far at this position
+
+  void write(Writer& out) const { out.put(time_of_transfers); }
+  static Proceed read(Reader& in) { return {in.get<Duration>()}; }
 };
 
 // Kind::send_state, leader -> a node whose program waits after its Arrival.
@@ -215,9 +225,9 @@ struct LocalStepPlan {
   static LocalStepPlan read(Reader& in);
 };
 
-// Kind::proceed (leader -> node, answering an Arrival), Kind::state_received and
-// Kind::copies_received (both node -> leader) have no body, nor have Kind::discard_sum and its
-// answer Kind::sum_discarded. Kind::convictions (leader -> all) is in core/conviction.h.
+// Kind::state_received and Kind::copies_received (both node -> leader) have no body, nor have
+// Kind::discard_sum and its answer Kind::sum_discarded. Kind::convictions and Kind::other_bits
+// (both leader -> all) are in core/conviction.h.
 
 void require_well_formed(bool is_valid);
 

@@ -54,14 +54,13 @@ struct NodeSteps {
 
   SpeedEstimate speed;  // for the leader of the next generation
 
-  // Of the last audit of all nodes whose step was committed. Before that the hash is 0, and the
-  // step is that in which this process began.
-  uint64_t audited_hash = 0;
+  // That of the last audit that raised no doubt, or else that in which this process began.
   std::optional<uint64_t> audited_step;
   bool needs_audit = true;
   bool is_newcomer = false;  // see ResultDigest
   // These are kept until the program takes them, because a verdict ends the generation.
   std::vector<Conviction> convictions;
+  std::optional<OtherBits> other_bits;
   std::optional<StepsFailed> exclusion;
 
   OpenStep open;

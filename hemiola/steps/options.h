@@ -63,6 +63,9 @@ struct Tuning {
   // nodes there are.
   Duration time_between_assignments = microseconds(300);
   double audit_budget = 0.01;  // the slowest node's share of time for audits that find nothing
+  // The share of time for repairs of rounding. Each transfer of the state, also that of a join,
+  // shows what one would cost.
+  double repair_budget = 0.01;
   size_t row_piece_bytes = size_t{1} << 20;  // in a message of tables
   // See rows/planner.h. The size of the rounds adapts, but not to a time below `shortest_round`.
   size_t first_round_bytes = size_t{4} << 20;

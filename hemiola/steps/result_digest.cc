@@ -11,8 +11,6 @@ namespace hemiola::steps {
 namespace {
 
 constexpr size_t kBuckets = 64;
-// Relative. It lies between what bfloat16 does to a gradient, and what another example does.
-constexpr double kFarDistance = 0.03;
 
 void add_to_sketch(std::span<const float> values, uint64_t key, std::span<double> sketch) {
   for (size_t first = 0; first < values.size(); first += kBuckets) {
@@ -36,32 +34,41 @@ Exponent largest_exponent(std::span<const float> values, float weight) {
 }  // namespace
 
 bool ResultDigest::is_finite() const {
-  return std::ranges::all_of(sketch, [](double value) { return std::isfinite(value); });
+  const auto is_finite = [](double value) { return std::isfinite(value); };
+  return std::ranges::all_of(sketch, is_finite) && std::ranges::all_of(norms, is_finite);
 }
 
 void ResultDigest::write(Writer& out) const {
-  out.put(hash).put_all<double>(sketch).put(rounding).put(previous_hash).put(last_good_step);
+  out.put(hash).put_all<double>(sketch).put_all<double>(norms).put(rounding).put(last_good_step);
   out.put(is_newcomer);
 }
 ResultDigest ResultDigest::read(Reader& in) {
-  return {in.get<uint64_t>(), in.get_all<double>(), in.get<uint64_t>(),
+  return {in.get<uint64_t>(), in.get_all<double>(), in.get_all<double>(),
           in.get<uint64_t>(), in.get<uint64_t>(),   in.get<bool>()};
 }
 
-bool are_far_apart(const ResultDigest& a, const ResultDigest& b) {
-  if (a.hash == b.hash || a.sketch.size() != b.sketch.size()) return false;
-  if (!a.is_finite() || !b.is_finite()) return a.is_finite() != b.is_finite();
+// The 1 keeps a tensor that is almost zero from being far from another.
+double distance(std::span<const double> norms, std::span<const double> other_norms) {
+  double largest = 0;
+  for (size_t i = 0; i < std::min(norms.size(), other_norms.size()); ++i) {
+    const double a = norms[i], b = other_norms[i];
+    largest = std::fmax(largest, std::abs(a - b) / std::max({a, b, 1.0}));
+  }
+  return largest;
+}
+
+double distance(const ResultDigest& a, const ResultDigest& b) {
+  if (a.hash == b.hash || a.sketch.size() != b.sketch.size() || a.norms.size() != b.norms.size())
+    return 0;
+  if (!a.is_finite() || !b.is_finite()) return a.is_finite() == b.is_finite() ? 0 : INFINITY;
   double of_difference = 0, of_a = 0, of_b = 0;
   for (size_t i = 0; i < a.sketch.size(); ++i) {
     of_difference += (a.sketch[i] - b.sketch[i]) * (a.sketch[i] - b.sketch[i]);
     of_a += a.sketch[i] * a.sketch[i];
     of_b += b.sketch[i] * b.sketch[i];
   }
-  return of_difference > kFarDistance * kFarDistance * std::max(of_a, of_b);
-}
-
-bool are_proven_alike(const ResultDigest& a, const ResultDigest& b) {
-  return a.rounding == b.rounding && a.previous_hash == b.previous_hash && a.previous_hash != 0;
+  return of_difference > 0 ? std::sqrt(of_difference / std::max(of_a, of_b))
+                           : distance(a.norms, b.norms);
 }
 
 void AuditAnswer::write(Writer& out) const {

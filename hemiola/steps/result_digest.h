@@ -15,22 +15,46 @@ namespace hemiola::steps {
 
 struct ResultDigest {
   uint64_t hash = 0;
-  std::vector<double> sketch = {};  // a few numbers that are as far apart as the results are
-  uint64_t rounding = 0;            // a hash of the processor and of ExactModel::rounding
-  // The hash that it gave in its last check of this kind, or 0 if that shows nothing.
-  uint64_t previous_hash = 0;
-  uint64_t last_good_step = 0;  // the steps that were done at that check
-  bool is_newcomer = false;     // it has joined the job, and none of its work has counted yet
+  // Of a gradient: a few numbers that are as far apart as the gradients. It is empty after an
+  // overflow under a loss scaler, which rounding can cause, and which therefore shows nothing.
+  std::vector<double> sketch = {};
+  std::vector<double> norms = {};  // of a model's tensors
+  uint64_t rounding = 0;           // a hash of the processor and of ExactModel::rounding
+  uint64_t last_good_step = 0;     // the steps that were done at its last check of this kind
+  bool is_newcomer = false;        // it has joined the job, and none of its work has counted yet
 
   bool is_finite() const;
   void write(Writer& out) const;
   static ResultDigest read(Reader& in);
 };
 
-// Whether they differ by more than rounding explains, even in 16-bit arithmetic.
-bool are_far_apart(const ResultDigest& a, const ResultDigest& b);
-// Whether the nodes should get the same bits, and did so in their last check.
-bool are_proven_alike(const ResultDigest& a, const ResultDigest& b);
+// Both are relative to the larger result. Between norms it is the largest of those of finite
+// entries. It is infinite if only one of the results is finite.
+double distance(std::span<const double> norms, std::span<const double> other_norms);
+double distance(const ResultDigest& a, const ResultDigest& b);
+
+// Another order of the sums moves a bfloat16 gradient by about a tenth, and a loss that is scaled
+// by 1.5 moves it by a third. No precision gets a lower limit, because a smaller error is lost in
+// the differences between micro-batches.
+inline constexpr double kHarmfulDistance = 0.25;
+// Models that have drifted so far are repaired at any cost, so rounding never leads to a verdict.
+inline constexpr double kLargestDrift = 0.03;
+static_assert(kLargestDrift < kHarmfulDistance);
+
+inline bool are_far_apart(const ResultDigest& a, const ResultDigest& b) {
+  return distance(a, b) > kHarmfulDistance;
+}
+
+// The part of a program's state that no fault is blamed for: settings such as the learning rate,
+// and buffers (ExactModel::hash and Weights::norms_of_buffers).
+struct RestOfState {
+  uint64_t hash = 0;
+  std::vector<double> norms = {};
+
+  bool is_like(const RestOfState& other) const {
+    return hash == other.hash && distance(norms, other.norms) <= kLargestDrift;
+  }
+};
 
 // Kind::audit_answer, node -> leader.
 struct AuditAnswer {

@@ -21,8 +21,8 @@ TEST(ResultDigest, Sketches_tell_rounding_from_a_real_difference_even_in_a_singl
       std::vector<float> gradient(20'001), near(gradient), far(gradient);
       for (size_t i = 0; i < gradient.size(); i += stride) {
         gradient[i] = static_cast<float>(random.normal());
-        near[i] = gradient[i] + static_cast<float>(0.01 * random.normal());
-        far[i] = gradient[i] + static_cast<float>(0.08 * random.normal());
+        near[i] = gradient[i] + static_cast<float>(0.15 * random.normal());
+        far[i] = gradient[i] + static_cast<float>(0.45 * random.normal());
       }
       const ResultDigest own = answer_with(gradient).digest;
       EXPECT_NE(own.hash, answer_with(near).digest.hash);
@@ -38,6 +38,14 @@ TEST(ResultDigest, A_result_that_is_not_finite_is_far_only_from_one_that_is) {
   EXPECT_EQ(nan.largest, std::vector{kNotFinite});
   EXPECT_TRUE(are_far_apart(finite.digest, nan.digest));
   EXPECT_FALSE(are_far_apart(answer_with({INFINITY, 5}).digest, nan.digest));
+}
+
+TEST(ResultDigest, Models_are_as_far_apart_as_the_tensors_that_differ_most) {
+  const auto of = [](uint64_t hash, std::vector<double> norms) {
+    return ResultDigest{.hash = hash, .norms = std::move(norms)};
+  };
+  EXPECT_EQ(distance(of(1, {1'000, 2}), of(2, {1'000, 4})), 0.5);
+  EXPECT_LT(distance(of(1, {1'000, 1e-9}), of(2, {1'001, 1e-3})), kLargestDrift);
 }
 
 }  // namespace

@@ -10,7 +10,8 @@ namespace hemiola::steps {
 namespace {
 
 constexpr uint32_t kStrikesToConvict = 3;
-constexpr uint64_t kStepsBetweenStrikes = 8;  // at most
+// At most so many steps lie between two strikes. The scale recovers only after far more.
+constexpr uint64_t kStepsBetweenStrikes = 8, kStepsBetweenOverflows = 100;
 
 }  // namespace
 
@@ -67,30 +68,43 @@ void SecondOpinions::on_answer(NodeId node, AuditAnswer answer, Outbox& out) {
   require_well_formed(doubt_ && node == (doubt_->of_witness ? doubt_->sender : doubt_->witness));
   if (doubt_->of_witness) return judge_sender(answer, out);
   doubt_->is_dispelled = doubt_->is_shared_by(answer);
+  if (doubt_->is_dispelled && answer.expects_overflow) strikes_.clear();  // the scale was too high
   if (doubt_->is_dispelled) return;
   doubt_->of_witness = std::move(answer.digest);
   out.send(doubt_->sender, Kind::audit_request, encode(AuditRequest{doubt_->index}));
 }
 
+// The nodes of a machine share their strikes, unless the witness is one of them.
+uint32_t SecondOpinions::add_strike(const Doubt& doubt, uint64_t steps_between) {
+  const uint64_t machine = jury_.machine_of(doubt.sender);
+  Strikes& strikes =
+      strikes_[{machine, machine == jury_.machine_of(doubt.witness) ? doubt.sender : NodeId{0}}];
+  if (doubt.step - strikes.last_step > steps_between) strikes.count = 0;
+  if (strikes.count == 0 || doubt.step > strikes.last_step) ++strikes.count;
+  strikes.last_step = doubt.step;
+  return strikes.count;
+}
+
 void SecondOpinions::judge_sender(const AuditAnswer& again, Outbox& out) {
   Doubt& doubt = *doubt_;
-  const bool is_overflow_of_scaler = again.expects_overflow && doubt.reported == kNotFinite;
-  doubt.is_dispelled = is_overflow_of_scaler && !are_proven_alike(again.digest, *doubt.of_witness);
-  if (doubt.is_dispelled) return;
   const std::string subject =
       fmt::format("gradient in step {}, which is {}", doubt.step + 1,
                   doubt.reported == kNotFinite ? "NaN or infinite" : "far too large");
-  const bool recurs = doubt.is_shared_by(again);
-  if (recurs && doubt.reported == kNotFinite) {  // between finite values only an audit can decide
-    Strikes& strikes = strikes_[doubt.sender];
-    strikes = {doubt.step - strikes.last_step <= kStepsBetweenStrikes ? strikes.count + 1 : 1,
-               doubt.step};
+  const bool is_overflow_of_scaler = again.expects_overflow && doubt.reported == kNotFinite;
+  // Between finite values only an audit can decide.
+  const bool recurs = doubt.reported == kNotFinite && doubt.is_shared_by(again);
+  if (recurs && (!is_overflow_of_scaler || again.digest.rounding == doubt.of_witness->rounding)) {
+    const uint32_t strikes =
+        add_strike(doubt, is_overflow_of_scaler ? kStepsBetweenOverflows : kStepsBetweenStrikes);
     const Verdict verdict{.winner = doubt.witness, .losers = {doubt.sender}};
-    if (strikes.count >= kStrikesToConvict &&
+    if (strikes >= kStrikesToConvict &&
         jury_.announce(verdict, {{doubt.sender, again.digest}}, subject, out))
       return;
   }
-  if (recurs || !is_overflow_of_scaler) {
+  doubt.is_dispelled = recurs && is_overflow_of_scaler;
+  if (doubt.is_dispelled)
+    return jury_.end_promise(doubt.sender, doubt.witness, doubt.step + 1, out);
+  if (!is_overflow_of_scaler) {
     jury_.warn_of(doubt.sender,
                   fmt::format("{} differs from {} in its {}; the others repeat its share of the "
                               "step, so the model is undamaged",

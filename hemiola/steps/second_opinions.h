@@ -5,8 +5,9 @@
 // be NaN or infinite, and the sender must get it a second time, and do so in three steps that are
 // close together.
 //
-// Under a loss scaler an overflow must count, or the scale would not fall. There it is doubted only
-// between nodes that are proven to round alike.
+// Under a loss scaler, rounding can decide whether a value overflows. So an overflow that the
+// sender repeats counts, and lowers the scale. It is a fault only if that does not help, while a
+// witness of the same rounding class has no overflow.
 #pragma once
 
 #include <cstdint>
@@ -57,12 +58,13 @@ class SecondOpinions {
   };
 
   std::optional<NodeId> witness_for(NodeId sender, const MicroBatchScheduler& speeds) const;
+  uint32_t add_strike(const Doubt& doubt, uint64_t steps_between);  // returns their number
   void judge_sender(const AuditAnswer& again, Outbox& out);
 
   Jury& jury_;
   std::optional<Doubt> doubt_;
-  std::set<NodeId> suspects_;  // in the open step
-  std::map<NodeId, Strikes> strikes_;
+  std::set<NodeId> suspects_;                               // in the open step
+  std::map<std::pair<uint64_t, NodeId>, Strikes> strikes_;  // by machine
 };
 
 }  // namespace hemiola::steps

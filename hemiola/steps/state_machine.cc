@@ -78,7 +78,7 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::open_step:
       return on_open_step(decode<OpenStep>(message.body), now, out);
     case Kind::proceed:
-      may_proceed_ = true;
+      proceed_ = decode<Proceed>(message.body);
       return;
     case Kind::steps_failed:
       failure_ = decode<StepsFailed>(message.body);
@@ -87,6 +87,9 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::convictions:
       for (Conviction& one : decode<Convictions>(message.body).all)
         steps_.convictions.push_back(std::move(one));
+      return;
+    case Kind::other_bits:
+      steps_.other_bits = decode<OtherBits>(message.body);
       return;
     case Kind::audit_request:
       audit_ = decode<AuditRequest>(message.body);
@@ -149,9 +152,8 @@ void StepStateMachine::on_open_step(OpenStep open, Instant now, Outbox& out) {
     steps_.accumulator.commit(steps_.committed);
     steps_.is_newcomer = false;
   }
-  if (open.step > steps_.open.step && audited_hash_ != 0) {
-    steps_.audited_hash = std::exchange(audited_hash_, 0);
-    steps_.audited_step = steps_.open.step;
+  if (open.step > steps_.open.step && std::exchange(has_audited_, false)) {
+    if (has_passed_audit_) steps_.audited_step = steps_.open.step;
     steps_.needs_audit = false;
   }
   if (!steps_.audited_step) steps_.audited_step = open.step;
@@ -290,10 +292,11 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
 void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out) {
   if (!auditing_since_) return;
   answer.spent = now - *std::exchange(auditing_since_, std::nullopt);
-  answer.digest.previous_hash = steps_.audited_hash;
   answer.digest.last_good_step = *steps_.audited_step;
   answer.digest.is_newcomer = steps_.is_newcomer;
-  if (std::exchange(audit_, std::nullopt)->is_to_all) audited_hash_ = answer.digest.hash;
+  const bool is_to_all = std::exchange(audit_, std::nullopt)->is_to_all;
+  has_audited_ = has_audited_ || is_to_all;
+  has_passed_audit_ = is_to_all && !answer.digest.sketch.empty();
   steps_.speed.add(answer.spent.seconds(), now);
   out.send(kLeader, Kind::audit_answer, encode(answer));
 }
@@ -303,9 +306,11 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
   if (steps_.snapshot) {
     call.snapshot = std::exchange(steps_.snapshot, std::nullopt);
     call.answer = Answer::load_state;
-  } else if (std::exchange(may_proceed_, false)) {
+  } else if (proceed_) {
+    call.time_of_transfers = std::exchange(proceed_, std::nullopt)->time_of_transfers;
     has_arrived_ = false;
     call.convictions = std::exchange(steps_.convictions, {});
+    call.other_bits = std::exchange(steps_.other_bits, std::nullopt);
     call.answer = Answer::proceed;
   } else if (state_request_) {
     call.answer = Answer::give_state;
@@ -313,6 +318,7 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
     call.answer = Answer::committed;
   } else {
     if (call.arrival.model) call.arrival.model->is_newcomer = steps_.is_newcomer;
+    if (steps_.other_bits) call.arrival.promises_equal_bits = false;
     if (!std::exchange(has_arrived_, true)) out.send(kLeader, Kind::arrival, encode(call.arrival));
     return false;
   }

@@ -97,11 +97,12 @@ class StepStateMachine : public StateMachine {
   // The micro-batches that were added under a lease. They are reported to the leader together.
   MicroBatchesAdded unreported_;
   std::optional<Instant> auditing_since_;  // the program is computing `audit_`
-  uint64_t audited_hash_ = 0;              // for NodeSteps, when the open step is committed
+  // In the open step: it has answered an audit of all nodes, and has not been asked again.
+  bool has_audited_ = false, has_passed_audit_ = false;
 
   // What the leader has sent, which is kept until the program takes it.
   bool knows_open_step_ = false;  // no call is served until this is set
-  bool may_proceed_ = false;
+  std::optional<Proceed> proceed_;
   std::optional<SendState> state_request_;
   std::optional<Assignment> assignment_;  // the micro-batch to compute next
   std::optional<AuditRequest> audit_;

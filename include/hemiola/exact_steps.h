@@ -103,17 +103,22 @@ struct ExactModel {
   std::function<std::string()> find_non_finite = {};
   uint32_t check_every = 32;  // at most so many steps pass between two calls of these two functions
 
-  // The next three tell a faulty worker from a healthy one, and are optional. If the first is
-  // set, `hash` must leave the trained weights out. Only a difference in those alone is then a
-  // fault.
+  // The next four tell a faulty worker from a healthy one, and are optional. If the first is set,
+  // `hash` must leave out the weights and whatever else rounding can change. A difference in `hash`
+  // then counts as the program's own, and is repaired at once.
   struct Weights {
     uint64_t hash = 0;
-    std::vector<double> norms;  // Euclidean, of each tensor
+    std::vector<double> norms;  // such as the Euclidean and the maximum norm of each tensor
+    // Of values that the program sets itself, so that a large difference is no fault either.
+    std::vector<double> norms_of_buffers = {};
   };
   std::function<Weights()> weights = {};
-  // Describes what decides the last bits besides the processor, such as a library's version, the
-  // device and the number of threads.
+  // Describes what decides the last bits and the random numbers besides the processor, such as a
+  // library's version, the device and the number of threads.
   std::function<std::string()> rounding = {};
+  // Whether the kernels repeat their results. Unless this denies it, a job with fixed64 promises
+  // equal bits, and warns when it cannot keep that promise.
+  std::function<bool()> is_deterministic = {};
   // Whether a gradient that is not finite would be ordinary now, as under a loss scaler.
   std::function<bool()> expects_overflow = {};
 

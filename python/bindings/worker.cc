@@ -175,14 +175,15 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
   };
   take(model.hash, "hash");
   take(model.find_non_finite, "find_non_finite");
-  std::function<std::pair<uint64_t, std::vector<double>>()> weights;
+  std::function<std::tuple<uint64_t, std::vector<double>, std::vector<double>>()> weights;
   take(weights, "weights");
   if (weights)
     model.weights = [weights] {
-      auto [hash, norms] = weights();
-      return ExactModel::Weights{hash, std::move(norms)};
+      auto [hash, norms, of_buffers] = weights();
+      return ExactModel::Weights{hash, std::move(norms), std::move(of_buffers)};
     };
   take(model.rounding, "rounding");
+  take(model.is_deterministic, "is_deterministic");
   take(model.expects_overflow, "expects_overflow");
   call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });
 }

@@ -70,6 +70,6 @@ for epoch in run.epochs(EPOCHS):
             model.calls += 1  # as if this node alone had called BatchNorm
         if "own_rate" in PLAN and IS_ODD and step.number == 12:
             optimizer.param_groups[0]["lr"] /= 2  # as a scheduler does that sees this node's losses
-        if "last_weight" in PLAN and IS_ODD and step.number == 5 * EPOCHS - 1:
-            model[2].bias.data[0] *= -1
+        if IS_ODD and step.number == 5 * EPOCHS - 1:
+            model[2].bias.data[0] += 3 if "far_weight" in PLAN else 1e-6 * ("last_bits" in PLAN)
 run.save("model.safetensors")

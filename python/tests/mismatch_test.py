@@ -178,29 +178,62 @@ def test_a_resume_may_edit_the_script_but_warns_of_other_examples(late):
     assert job.wait() == 0 and " of example " in job.output
 
 
-def test_nan_from_one_node_under_a_scaler_changes_no_bit_and_is_named(solo_model):
+def test_nan_from_one_node_under_a_scaler_is_named():
     assert train(2, "nan").wait() == 0
-    assert Path("model.safetensors").read_bytes() == solo_model
     assert [(one["node"], one["last_good_step"]) for one in summary()["faulty"]] == [(1, 0)]
 
 
-def test_a_leader_whose_weight_flips_in_the_last_step_does_not_save_it(solo_model):
-    assert train(3, "last_weight", "on_leader").wait() == 0
+def test_a_leader_whose_weight_is_far_off_after_the_last_step_does_not_save_it(solo_model):
+    assert train(3, "far_weight", "on_leader").wait() == 0
     assert Path("model.safetensors").read_bytes() == solo_model
     assert [(one["node"], one["last_good_step"]) for one in summary()["faulty"]] == [(0, 16)]
 
 
-def test_a_leader_that_rounds_differently_saves_the_model_of_the_majority(solo_model):
-    assert train(3, "last_weight", "on_leader", "other_class").wait() == 0
+def test_a_leader_that_rounds_differently_is_named_once_and_saves_the_majoritys_model(solo_model):
+    job = train(3, "last_bits", "on_leader")
+    assert job.wait() == 0 and job.output.count("not bitwise reproducible") == 1
     assert "faulty" not in summary() and Path("model.safetensors").read_bytes() == solo_model
+    assert (summary()["other_bits"]["node"], summary()["other_bits"]["step"]) == (0, 20)
 
 
-def test_two_nodes_that_disagree_stop_and_keep_the_checkpoint_on_which_they_agreed(solo_model):
-    job = train(2, "last_weight", options=["checkpoint.every=1 epoch"])
+def test_two_nodes_that_disagree_save_both_sides_and_keep_the_checkpoint_they_agreed_on(solo_model):
+    job = train(2, "far_weight", options=["checkpoint.every=1 epoch", "checkpoint.keep=1"])
     assert job.wait() == 1 and not Path("model.safetensors").exists()
     assert job.events("run_failed")[0]["code"] == "disputed"
+    for node in (0, 1):
+        assert f"--resume RUN/checkpoints/doubtful-node-{node}" in job.output
+        resumed = Job(PROGRAM, nodes=1, options=[f"--resume=run/checkpoints/doubtful-node-{node}"])
+        assert resumed.wait() == 0
+        assert (Path("model.safetensors").read_bytes() == solo_model) == (node == 0)
     assert train(1, options=["--resume"]).wait() == 0
     assert Path("model.safetensors").read_bytes() == solo_model
+
+
+def test_each_remedy_for_a_value_that_a_node_keeps_for_itself_lets_the_job_run():
+    script = write_script("""
+        import os, random, sys, torch, hemiola.torch
+        torch.manual_seed(0)
+        model = torch.nn.Linear(4, 1)
+        optimizer = torch.optim.SGD(model.parameters(), 1e-3)
+        run = hemiola.torch.join(model, optimizer)
+        own, registered = random.Random(run.id), run.state("counter", {"steps": 0})
+        for step in run.loader(torch.randn(64, 4), 16, 2):
+            for x in step:
+                factor = {"own value": 1 + run.id, "own generator": 10 ** own.uniform(-3, 0),
+                          "number": 1 + step.number, "state": 1 + registered["steps"],
+                          "global generator": 10 ** random.uniform(-3, 0)}[sys.argv[1]]
+                (factor * model(x).square().mean()).backward()
+            optimizer.step()
+            registered["steps"] += 1
+    """)
+    job = Job(script, "own value", nodes=2)
+    assert job.wait() == 1 and "on_mismatch=warn" in job.output
+    assert Job(script, "own value", nodes=2, options=["cluster.on_mismatch=warn"]).wait() == 0
+    job = Job(script, "own generator", nodes=2)
+    assert job.wait() == 0 and "global generators" in job.output
+    for remedy in ("number", "state", "global generator"):
+        job = Job(script, remedy, nodes=2)
+        assert job.wait() == 0 and "warning" not in job.output
 
 
 @pytest.mark.parametrize("plan", ["augments", "nondeterministic", "other_threads", "fp16",

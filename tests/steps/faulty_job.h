@@ -17,8 +17,6 @@ namespace hemiola::test {
 using steps::Sabotage;
 
 inline constexpr uint32_t kMaxNodes = 6;
-inline constexpr Duration kFaultWindow = milliseconds(1200);
-inline constexpr Duration kTimeLimit = seconds(120);
 
 struct Tally {
   uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, duplicates = 0;
@@ -72,6 +70,14 @@ class FaultyJob {
     return *this;
   }
 
+  // The faults are spread over the longer time that this takes.
+  FaultyJob& with_awkward_timing() {
+    is_awkward_ = true;
+    fault_window_ = seconds(30);
+    time_limit_ = seconds(600);
+    return *this;
+  }
+
   // In four jobs of five, the processes are spread over one to four machines.
   FaultyJob& with_machines() {
     machines_ = seed_ % 5;
@@ -110,6 +116,7 @@ class FaultyJob {
       tally.duplicates += process.seen.rejected;
     }
     if (auto wrong = check_local_steps(); !wrong.empty()) return wrong;
+    if (other_bits_ && !hardware_) return "the summary denies that the bits are equal";
     tally.kills += kills_;
     if (finished && outcome.finished) return ++tally.finished, "";
     if (outcome.finished && was_stopped_) return ++tally.stopped, "";
@@ -119,6 +126,7 @@ class FaultyJob {
 
   const std::list<Process>& processes() const { return processes_; }
   const std::vector<Conviction>& convictions_in_summary() const { return convictions_; }
+  const std::optional<OtherBits>& other_bits_in_summary() const { return other_bits_; }
 
  private:
   // It takes the place of a state machine that simulated nodes do not have.
@@ -164,9 +172,10 @@ class FaultyJob {
                   if (!end) return;
                   was_stopped_ |= end->ended_early;
                   convictions_ = end->summary->convictions;
+                  other_bits_ = end->summary->other_bits;
                 },
             .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
-            .simulation = {.ns_per_example = 1e6}};
+            .simulation = {.ns_per_example = 1e9 * kSecondsPerMicroBatch / kExamplesPerMicroBatch}};
   }
 
   // The links are slow enough that a large share of the faults hits a sum, a commit or a transfer.
@@ -181,7 +190,7 @@ class FaultyJob {
     options.computer.spread = 0.3;
     for (uint32_t n = 0; n < kMaxNodes; ++n)
       options.computer.speeds.push_back(random_.uniform(0.2, 1));
-    options.deadline = Instant{} + kTimeLimit;
+    options.deadline = Instant{} + time_limit_;
     options.hashes_messages = false;
     options.membership_store = true;
     options.create_process = [this](NodeId node) { return start_process(node); };
@@ -201,7 +210,7 @@ class FaultyJob {
   }
 
   Instant random_fault_time() {
-    return Instant{} + seconds(random_.uniform(0.03, kFaultWindow.seconds()));
+    return Instant{} + seconds(random_.uniform(0.03, fault_window_.seconds()));
   }
 
   std::vector<sim::Fault> draw_faults() {
@@ -210,7 +219,7 @@ class FaultyJob {
     const Duration longest = random_.chance(0.25) ? seconds(6) : milliseconds(100);
     auto faults = sim::random_faults(
         seed_,
-        {.nodes = nodes_, .horizon = kFaultWindow, .longest = longest, .faults_per_node = 1});
+        {.nodes = nodes_, .horizon = fault_window_, .longest = longest, .faults_per_node = 1});
     const auto any_node = [&] { return NodeId{static_cast<uint32_t>(random_.below(kMaxNodes))}; };
     for (uint64_t n = random_.below(6); n > 0; --n)
       faults.push_back(sim::restart(random_fault_time(), any_node()));
@@ -239,6 +248,7 @@ class FaultyJob {
     const uint64_t seed = mix(seed_, process.instance);
     training.device_hangs = process.instance == hung_instance_;
     if (training.device_hangs || Random(seed).chance(device_share_)) training.device_seed = seed;
+    if (is_awkward_) training.awkward.emplace(seed);
     if (hardware_ && hardware_->adapt) hardware_->adapt(process.id, training);
     return training;
   }
@@ -309,6 +319,8 @@ class FaultyJob {
   const runtime::NodeSetup setup_;
   std::vector<Instant> kill_times_;  // the next one is last
   Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
+  Duration fault_window_ = milliseconds(1200), time_limit_ = seconds(120);
+  bool is_awkward_ = false;
   double device_share_ = 0;
   uint64_t hung_instance_ = 0;
   uint64_t machines_ = 0;
@@ -316,6 +328,7 @@ class FaultyJob {
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
   std::vector<Conviction> convictions_;
+  std::optional<OtherBits> other_bits_;
   std::list<Process> processes_;
   std::optional<sim::World> world_;  // declared last, so it is destroyed before the processes
 };

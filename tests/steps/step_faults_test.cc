@@ -41,6 +41,20 @@ TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) 
   EXPECT_GT(tally.duplicates, all_seeds.size());
 }
 
+TEST(StepFaults, So_it_is_if_processes_compile_and_the_writer_evaluates_for_long) {
+  const Observations expected = train_alone({});
+  const Seeds all_seeds = seeds(100, 3'000);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1);
+    ASSERT_EQ(job.with_awkward_timing().with_devices().run(expected, tally), "") << replay_hint;
+  }
+  if (all_seeds.size() < 100) return;
+  EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
+  EXPECT_GT(tally.joins, all_seeds.size() / 2);
+}
+
 TEST(StepFaults, So_it_is_with_compression) {
   for (const std::string compress : {"quantise(8)", "quantise(4)"}) {
     const Training training{.compress = compress};

@@ -208,6 +208,8 @@ class Trainer {
           error * (step == kStepWithSpike && training_.scheme.empty() ? 1e6 : 1));
       loss += error * error;
     }
+    if (awkward_) run_.spend(awkward_->next_compilation() * kSecondsPerMicroBatch);
+    if (training_.has_awkward_noise) awkward_->round(step, index, gradient);
     if (training_.after_gradient) training_.after_gradient(step, gradient);
     std::vector<float> counts(training_.micro_batches);
     counts[index] = 1;
@@ -272,7 +274,9 @@ class Trainer {
     if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
-    if (!training_.has_loss_scaler || std::isfinite(result(kDense)[0])) update(result(kDense));
+    const bool skips = training_.has_loss_scaler && !std::isfinite(result(kDense)[0]);
+    seen_.skipped_updates += skips;
+    if (!skips) update(result(kDense));
     const auto rare = result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
     if (!training_.compress.empty()) check_wide(step);
@@ -316,6 +320,7 @@ class Trainer {
     if (error >= best_) return;
     best_ = error;
     run_.once([&] {
+      if (awkward_) run_.spend(Awkward::kEvaluation * kSecondsPerMicroBatch);
       if (!run_.has_state()) seen_.violation = "once() has run with a model that is out of date";
     });
   }
@@ -324,6 +329,7 @@ class Trainer {
   const Training& training_;
   Observations& seen_;
   Model model_;
+  std::optional<Awkward> awkward_ = training_.awkward;
   std::vector<float> own_gradient_;  // in a local step
   double best_ = 1e9;
   std::shared_ptr<SimulatedDevice> device_;

@@ -10,11 +10,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "hemiola/run.h"
+#include "tests/steps/awkward.h"
 
 namespace hemiola::test {
 
@@ -37,6 +39,8 @@ struct Training {
   std::function<void(Run&, uint64_t, float&)> after_step = {};
   // Called with the number of earlier steps and each gradient that this process computes.
   std::function<void(uint64_t, std::span<float>)> after_gradient = {};
+  std::optional<Awkward> awkward = {};  // for its timing
+  bool has_awkward_noise = false;
   std::string rounding = {};
   bool has_loss_scaler = false;  // it skips an update that is not finite
   uint64_t device_seed = 0;      // unless it is 0, the process sums on a SimulatedDevice
@@ -54,6 +58,7 @@ struct Observations {
   std::string violation;  // describes an error of Hemiola, e.g. a micro-batch counted twice
   // Numbers of micro-batches.
   uint64_t computed = 0, rejected = 0;
+  uint64_t skipped_updates = 0;  // by the loss scaler
   // A pair (step, index) for each micro-batch that it has computed in local steps.
   std::vector<std::pair<uint64_t, uint32_t>> trained_locally;
   double last_error = 0;  // in the last evaluation: the sum of |weight - 1| over all weights
@@ -62,6 +67,7 @@ struct Observations {
 };
 
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
+inline constexpr double kSecondsPerMicroBatch = 0.01;  // in a FaultyJob
 
 void run_training_program(Run& run, const Training& training, Observations& seen);
 

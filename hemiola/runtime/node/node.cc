@@ -400,6 +400,7 @@ RunReport& Node::report() {
         summary.refused.push_back(
             {faulty.machine, fmt::format("node {} has computed wrongly", faulty.node)});
     }
+    summary.other_bits = workers_[0]->program.other_bits;
     if (checkpoints_) summary.checkpoints = checkpoints_->totals();
   };
   const bool continues = attachment_.flags.resume || !members_.empty();

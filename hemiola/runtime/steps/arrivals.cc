@@ -19,17 +19,18 @@ Arrivals::Check Arrivals::check_in(uint64_t generation) const {
   return next_;
 }
 
-steps::Arrival Arrivals::arrival(uint64_t generation) const {
+steps::Arrival Arrivals::arrival(uint64_t generation, Instant now) const {
   steps::Arrival arrival{position_.pass(), model_.steps_done(), model_.micro_batches()};
+  arrival.can_afford_repair = now >= next_repair_;
+  arrival.promises_equal_bits = model_.promises_equal_bits();
   if (const Check check = check_in(generation); check != Check::none) {
     // After the loop the program may have changed its model, which a repair would undo.
     using enum steps::Repair;
     arrival.repair = check == Check::repair ? of_all : set_aside_ ? none : of_leader;
     auto [weights, rest] = arrival.repair == none ? *set_aside_ : model_.hashes();
-    weights.previous_hash = has_own_work_ || model_.is_local() ? 0 : proven_hash_;
     weights.last_good_step = *compared_after_;
     arrival.model = std::move(weights);
-    arrival.hash_of_rest = rest;
+    arrival.rest = std::move(rest);
   }
   if (const auto& loop = position_.here().loop) {
     arrival.loop = loop->arguments;
@@ -47,17 +48,17 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   replicas_.end_exchanges(generation);  // or others could wait for this worker in a round
   has_peers_ = generation.place().nodes > 1;
   if (!compared_after_) compared_after_ = model_.steps_done();
-  bool has_loaded = false;
+  Duration loading;
   steps::Arrive arrive;
-  arrive.arrival = arrival(generation.node.number);
+  arrive.arrival = arrival(generation.node.number, generation.port.peek_time());
   arrive.arrival.wants_pause = wants_pause;
   for (call_steps(generation, arrive); arrive.answer != Answer::proceed;
        call_steps(generation, arrive)) {
     if (arrive.answer == Answer::committed) return false;
     if (arrive.answer == Answer::load_state) {
+      const Instant start = generation.port.peek_time();
       model_.declared().load(arrive.snapshot->state.span());
-      has_loaded = true;
-      proven_hash_ = 0;
+      loading = generation.port.peek_time() - start;
     } else {
       ProgramState state = model_.state();
       steps::GiveState give;
@@ -70,22 +71,20 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   for (const Conviction& one : arrive.convictions) {  // an interrupted verdict may be repeated
     if (std::ranges::count(model_.convictions, one) == 0) model_.convictions.push_back(one);
   }
-  on_proceed(arrive.arrival, has_loaded, generation.node.number);
+  if (!model_.other_bits) model_.other_bits = std::move(arrive.other_bits);
+  if (const double cost = (arrive.time_of_transfers + loading).seconds(); cost > 0) {
+    const double budget = generation.node.steps->options.tuning.repair_budget;
+    next_repair_ = generation.port.peek_time() + seconds(cost / budget);
+  }
+  on_proceed(arrive.arrival, generation.node.number);
   return true;
 }
 
-void Arrivals::on_proceed(const steps::Arrival& arrival, bool has_loaded, uint64_t generation) {
-  if (!has_peers_) proven_hash_ = 0;
-  if (arrival.model && !has_loaded && (proven_hash_ != 0 || has_stepped())) {
-    proven_hash_ = arrival.model->hash;
-  } else if (arrival.is_step() && has_own_work_ && proven_hash_ != 0) {
-    proven_hash_ = model_.hash_of_weights();
-  }
+void Arrivals::on_proceed(const steps::Arrival& arrival, uint64_t generation) {
   if (arrival.model) compared_after_ = model_.steps_done();
   if (arrival.model || arrival.is_step()) set_aside_.reset();
   next_ = Check::none;
   if (!arrival.is_step()) return;
-  has_own_work_ = false;
   generation_of_last_step_ = generation;
   if (!arrival.model || !is_check_due() || model_.steps_done() == 0) return;
   if (arrival.model->is_finite()) return model_.note_finite();

@@ -1,6 +1,6 @@
 // The program's side of steps/arrival_barrier.h.
 //
-// Models are compared and repaired every `check_every` steps, and in the first step of a
+// Models are compared and may be repaired every `check_every` steps, and in the first step of a
 // generation. They are also compared in the first operation after a step that may use them, which
 // precedes any checkpoint or save. Later ones are too late, because an evaluation or once() may
 // change the model of a single node.
@@ -22,10 +22,8 @@ class Arrivals {
   // Announces the current step or collective operation, once in each generation, and gives or loads
   // the state if asked to. Returns false at a step that is committed already.
   bool meet(WorkerGeneration& generation, bool wants_pause = false);
-  void repair_models_next() { next_ = Check::repair; }
+  void repair_models_next() { next_ = Check::repair, next_repair_ = {}; }     // whatever it costs
   void compare_models_next() { next_ = std::max(next_, Check::comparison); }  // if it has stepped
-  // The nodes are about to run different code.
-  void note_own_work() { has_own_work_ = true; }
   // The next comparison is of the model as it is now, because the training loop has ended.
   void set_model_aside();
   bool is_check_due() const { return model_.steps_done() % model_.declared().check_every == 0; }
@@ -36,8 +34,8 @@ class Arrivals {
   enum class Check : uint8_t { none, comparison, repair };
 
   Check check_in(uint64_t generation) const;
-  steps::Arrival arrival(uint64_t generation) const;
-  void on_proceed(const steps::Arrival& arrival, bool has_loaded, uint64_t generation);
+  steps::Arrival arrival(uint64_t generation, Instant now) const;
+  void on_proceed(const steps::Arrival& arrival, uint64_t generation);
   bool has_stepped() const { return compared_after_ && model_.steps_done() > *compared_after_; }
 
   const PositionTracker& position_;
@@ -48,10 +46,7 @@ class Arrivals {
   Check next_ = Check::repair;
   std::optional<uint64_t> compared_after_;  // steps
   uint64_t generation_of_last_step_ = 0;
-  // The hash of the weights from which the steps since that comparison have started. It is 0 until
-  // they have come through steps and a comparison without being replaced.
-  uint64_t proven_hash_ = 0;
-  bool has_own_work_ = false;  // since the last step
+  Instant next_repair_;  // of rounding, at the earliest
   std::optional<ProgramModel::Hashes> set_aside_;
 };
 

@@ -26,6 +26,17 @@ uint64_t hash_of_processor() {
   return hash_bytes(text);
 }
 
+std::string as_text(const auto& message) {
+  const Bytes bytes = steps::encode(message);
+  return std::string(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
+}
+
+template <class Message>
+Message from_text(std::string_view text) {
+  Reader in(std::as_bytes(std::span(text)));
+  return Message::read(in);
+}
+
 }  // namespace
 
 Instant busy_time(WorkerGeneration& generation) {
@@ -35,16 +46,16 @@ Instant busy_time(WorkerGeneration& generation) {
 ProgramModel::ProgramModel(const BorrowedReplicas& replicas, Variables& variables)
     : replicas_(replicas) {
   variables.add_counters("steps", steps_done_);
-  const auto save = [this] {
-    if (convictions.empty()) return std::string();
-    const Bytes bytes = steps::encode(Convictions{convictions});
-    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  };
-  const auto load = [this](std::string_view saved) {
-    Reader in(std::as_bytes(std::span(saved)));
-    convictions = Convictions::read(in).all;
-  };
-  variables.add("hemiola: convictions", {save, load, true});
+  variables.add(
+      "hemiola: convictions",
+      {[this] { return as_text(Convictions{convictions}); },
+       [this](std::string_view saved) { convictions = from_text<Convictions>(saved).all; }, true});
+  variables.add("hemiola: other bits", {[this] { return other_bits ? as_text(*other_bits) : ""; },
+                                        [this](std::string_view saved) {
+                                          if (!saved.empty())
+                                            other_bits = from_text<OtherBits>(saved);
+                                        },
+                                        true});
 }
 
 void ProgramModel::fetch(WorkerGeneration& generation) {
@@ -118,13 +129,18 @@ uint64_t ProgramModel::rounding() const {
   return mix(processor, model_.rounding ? hash_bytes(model_.rounding()) : 0);
 }
 
-// Norms are never further apart than the tensors. The 1 keeps a model that is almost zero from
-// being far from another.
 ProgramModel::Hashes ProgramModel::hashes() const {
-  auto [weights, sketch] = model_.weights ? model_.weights() : ExactModel::Weights{hash(), {}};
-  sketch.push_back(name_of_non_finite().empty() ? 1 : NAN);
-  if (is_local()) sketch.clear();  // the models are meant to differ
-  return {{weights, std::move(sketch), rounding()}, model_.weights ? hash() : 0};
+  auto [weights, norms, of_buffers] =
+      model_.weights ? model_.weights() : ExactModel::Weights{hash(), {}};
+  norms.push_back(name_of_non_finite().empty() ? 0 : NAN);
+  if (is_local()) norms.clear();  // the models are meant to differ
+  return {{.hash = weights, .norms = std::move(norms)},
+          {model_.weights ? hash() : 0, std::move(of_buffers)}};
+}
+
+bool ProgramModel::promises_equal_bits() const {
+  return !other_bits && model_.precision == SumPrecision::fixed64 && !is_local() &&
+         (!model_.is_deterministic || model_.is_deterministic());
 }
 
 steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution,
@@ -132,6 +148,7 @@ steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution,
   steps::AuditAnswer answer = steps::answer_for(contribution, model_.tensors, rows);
   answer.digest.rounding = rounding();
   answer.expects_overflow = model_.expects_overflow && model_.expects_overflow();
+  if (answer.expects_overflow && !answer.digest.is_finite()) answer.digest.sketch.clear();
   return answer;
 }
 

@@ -46,13 +46,15 @@ class ProgramModel {
 
   struct Hashes {
     steps::ResultDigest weights;  // without what it takes from earlier comparisons
-    uint64_t rest = 0;
+    steps::RestOfState rest;
   };
   Hashes hashes() const;
-  uint64_t hash_of_weights() const { return model_.weights ? model_.weights().hash : hash(); }
   steps::AuditAnswer answer_for(const Contribution& contribution,
                                 std::span<const steps::RowGradient> rows) const;
-  std::vector<Conviction> convictions;  // of the whole run
+  bool promises_equal_bits() const;
+  // Both are of the whole run.
+  std::vector<Conviction> convictions;
+  std::optional<OtherBits> other_bits;
 
   bool last_step_was_finite() const;
   void require_finite();

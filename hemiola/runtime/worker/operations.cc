@@ -108,7 +108,6 @@ std::vector<double> Operations::run(const Call& call) {
   if (std::exchange(steps_at_last_call_, program_.steps_done()) != program_.steps_done()) {
     has_used_model_first_ = call.precedes_use_of_model;
   }
-  if (call.precedes_use_of_model) arrivals_.note_own_work();
   if (call.averages) pass_after_average_ = position_.pass();
   std::vector<double>& sums = totals->reduced;
   if (program_.is_local()) local_.apply_tally(std::span(sums).subspan(call.values.size()));

@@ -567,7 +567,7 @@ class Run:
         exception in one of the functions fails this node, and propagates.
         """
         for name in checks.keys() - {"hash", "find_non_finite", "weights", "rounding",
-                                     "expects_overflow"}:
+                                     "is_deterministic", "expects_overflow"}:
             raise TypeError(f"_exact_steps() got an unexpected keyword argument {name!r}")
         checks.setdefault("find_non_finite", lambda: find_non_finite_array(save()))
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))

@@ -64,7 +64,7 @@ class ExactRun(Run):
                 averaged=(replica.averaged_values() if replica
                           else rows.dense.saved_values() if rows else None),
                 find_non_finite=training_state.find_non_finite, weights=training_state.weights,
-                rounding=self._describe_rounding,
+                rounding=self._describe_rounding, is_deterministic=self._has_deterministic_kernels,
                 expects_overflow=training_state.expects_overflow)
             self._compare_frozen(training_state.parameters.frozen_at_join)
             self._sums = StepSums(engine, tensors, self._gradients.owners, devices_of(model),

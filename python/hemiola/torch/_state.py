@@ -18,7 +18,7 @@ from .._runtime.encoding import decode, encode
 from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, ConstantBuffers
 from ._devices.hashes import combine_hashes, hash_each
-from ._devices.transfers import norms, numbers
+from ._devices.transfers import largest_magnitudes, norms, numbers
 from ._optimizers import Optimizers
 from ._parameters import Parameters
 
@@ -80,7 +80,9 @@ class TrainingState:
         return "".join(f"{key} = {value}\n" for key, value in lines.items())
 
     def hash(self) -> int:
-        """Hashes the buffers and the settings that decide the next update. See also weights().
+        """Hashes the settings that decide the next update, and the buffers of whole numbers.
+
+        Rounding cannot change these, unlike what weights() hashes.
 
         The optimizers' tensors are left out, because a difference in them reaches the model with
         the next step. Objects of unknown classes may hold times, which differ between nodes.
@@ -90,17 +92,31 @@ class TrainingState:
                     for optimizer in self.optimizers for group in optimizer.param_groups],
                    [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
                    [scaler.state_dict() for scaler in self.scalers]]
-        tensors = self.buffers.by_name() | self.parameters.weights_in_buffers()
+        tensors = self._buffers(of_floats=False) | self.parameters.weights_in_buffers()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
 
-    def weights(self) -> tuple[int, list[float]]:
-        """Returns the hash and the norms of the trained parameters."""
-        trained = self.parameters.trained()
-        return combine_hashes(hash_each(trained).values()), numbers(norms([
-            parameter.detach() for name, parameter in trained.items()
-            if parameter.layout is torch.strided and parameter.is_floating_point()
-            and parameter.element_size() > 1 and name not in self._began_with_infinity], 2))
+    def weights(self) -> tuple[int, list[float], list[float]]:
+        """Returns the hash of the trained parameters and the other buffers, and the norms of each.
+
+        The maximum norm shows a single wrong weight in a large tensor.
+        """
+        trained, buffers = self.parameters.trained(), self._buffers(of_floats=True)
+        of_trained, of_buffers = ([
+            tensor.detach() for name, tensor in tensors.items()
+            if tensor.layout is torch.strided and tensor.is_floating_point() and tensor.numel()
+            and tensor.element_size() > 1 and name not in self._began_with_infinity]
+            for tensors in (trained, buffers))
+        sizes = numbers(norms(of_buffers + of_trained, 2) + largest_magnitudes(of_trained))
+        return (combine_hashes(hash_each(trained | buffers).values()), sizes[len(of_buffers):],
+                sizes[:len(of_buffers)])
+
+    def hash_of_trained(self) -> int:
+        return combine_hashes(hash_each(self.parameters.trained()).values())
+
+    def _buffers(self, of_floats: bool) -> dict[str, torch.Tensor]:
+        return {name: buffer for name, buffer in self.buffers.by_name().items()
+                if (buffer.is_floating_point() or buffer.is_complex()) == of_floats}
 
     def expects_overflow(self) -> bool:
         return any(scaler.get_scale() > 1 for scaler in self.scalers)

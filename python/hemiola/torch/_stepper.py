@@ -157,9 +157,9 @@ class Stepper:
         self._is_update_empty = False
         self._empty_updates = self._empty_updates % _MOST_EMPTY_UPDATES + 1
         if self._empty_updates == _MOST_EMPTY_UPDATES - 1:
-            self._hash_before_update = self._state.weights()[0]
+            self._hash_before_update = self._state.hash_of_trained()
         elif (self._empty_updates == _MOST_EMPTY_UPDATES
-              and self._state.weights()[0] == self._hash_before_update):
+              and self._state.hash_of_trained() == self._hash_before_update):
             raise Error(f"the last {_MOST_EMPTY_UPDATES} steps had no gradient, so the model "
                         "learns nothing; call backward() in each micro-batch, and do not replay it "
                         "as a CUDA graph, which writes to old `.grad` tensors")
