@@ -29,11 +29,11 @@ def exit_codes(*processes):
 class Fleet:
     """A job whose launcher trains nothing. A machine's output is in the file NAME.log."""
 
-    def __init__(self, home, mode="exact_steps"):
+    def __init__(self, home, mode="exact_steps", program=None):
         self.home, self.mode, self.run = home, mode, home.disk / "run"
         self.token = secrets.token_hex()
         self.launcher = None
-        self._program = [sys.executable, fleet_program.__file__, mode, os.getcwd()]
+        self._program = program or [sys.executable, fleet_program.__file__, mode, os.getcwd()]
 
     def start(self, machine, *words, token=None):
         with open(f"{machine.name}.log", "a") as log:
