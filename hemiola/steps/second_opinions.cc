@@ -68,7 +68,9 @@ void SecondOpinions::on_answer(NodeId node, AuditAnswer answer, Outbox& out) {
   require_well_formed(doubt_ && node == (doubt_->of_witness ? doubt_->sender : doubt_->witness));
   if (doubt_->of_witness) return judge_sender(answer, out);
   doubt_->is_dispelled = doubt_->is_shared_by(answer);
-  if (doubt_->is_dispelled && answer.expects_overflow) strikes_.clear();  // the scale was too high
+  const bool was_scale_too_high =
+      doubt_->is_dispelled && answer.expects_overflow && doubt_->reported == kNotFinite;
+  if (was_scale_too_high) strikes_.clear();
   if (doubt_->is_dispelled) return;
   doubt_->of_witness = std::move(answer.digest);
   out.send(doubt_->sender, Kind::audit_request, encode(AuditRequest{doubt_->index}));

@@ -39,6 +39,7 @@ class FaultyJob {
     NodeId id;
     uint64_t instance = 0;
     Observations seen = {};
+    bool is_over = false;
     std::optional<ErrorCode> error = {};
     std::unique_ptr<runtime::SimulatedNode> node = nullptr;
   };
@@ -101,6 +102,12 @@ class FaultyJob {
     }
     const bool model_is_lost = !any_member_has_model() ||
                                (training_.has_tables && outcome.over.code == ErrorCode::state_lost);
+    // A process that starts as the job ends finds nobody. A launcher would end it.
+    const auto is_running_member = [this](const Process& process) {
+      return !process.is_over && world_->membership_in_store().has(process.id, process.instance);
+    };
+    outcome.finished |=
+        job_finished(outcome.over) && std::ranges::none_of(processes_, is_running_member);
     world_.reset();
     for (Process& process : processes_) process.node.reset();
 
@@ -134,6 +141,7 @@ class FaultyJob {
     explicit EndObserver(Process& its) : process(its) {}
     void on(Event& event, Instant, Outbox&) override {
       const auto* over = std::get_if<JobOver>(std::get_if<Notice>(&event));
+      process.is_over = process.is_over || over;
       if (over && !over->ok) process.error = code_of(*over);
     }
     Process& process;
