@@ -484,7 +484,8 @@ class Agent {
 
   static void ask_to_leave(NodeProcess& process) {
     process.request(NodeProcess::Request::leave_now);
-    if (!process.state().report.joined) process.kill();
+    const NodeReport report = process.state().report;
+    if (!report.joined || report.awaits_code) process.kill();
   }
 
   void leave() {

@@ -187,29 +187,37 @@ void Coordinator::refuse_different_members(NodeId last_ready, Instant now, Outbo
     const Member member = membership_.participant(i);
     if (!ready_.contains(member.node) || (last_ready != member.node && last_ready != options_.self))
       continue;
-    const std::string why = difference_of(member, ready_.at(member.node), out);
-    if (why.empty()) continue;
+    const std::optional<End> refused = refusal_of(member, ready_.at(member.node), out);
+    if (!refused) continue;
     // If the first processes of one machine differ, the program is to blame.
     if (!membership_.begun && member.domain.machine == options_.domain.machine)
-      return end(Result::failed, why, now, out, ErrorCode::disputed);
+      return end(Result::failed, refused->reason, now, out, ErrorCode::disputed);
     ready_.erase(member.node);  // so work does not start under this membership
-    out.send(member.node, Kind::end,
-             End{false, member.instance, why, false, ErrorCode::differs}.encode());
-    remove(member.node, why, now, out, Result::failed, ErrorCode::differs);
+    out.send(member.node, Kind::end, refused->encode());
+    remove(member.node, refused->reason, now, out, Result::failed, ErrorCode::differs);
   }
 }
 
-std::string Coordinator::difference_of(const Member& member, const DataFingerprint& data,
-                                       Outbox& out) {
+std::optional<End> Coordinator::refusal_of(const Member& member, const DataFingerprint& data,
+                                           Outbox& out) {
   const auto own = ready_.find(options_.self);
-  if (own == ready_.end()) return "";
-  if (const Fingerprint* other = first_difference(data.fingerprints, own->second.fingerprints)) {
+  if (own == ready_.end()) return std::nullopt;
+  End refused{false, member.instance, judge_data(member.node, data, options_.self, own->second),
+              false, ErrorCode::differs};
+  const bool has_same_model = refused.reason.empty();
+  if (const Fingerprint* other = first_difference(own->second.fingerprints, data.fingerprints)) {
     const Member self{options_.self, options_.address};
     const std::string text = difference_text(*other, member.description(), self.description());
-    if (!options_.warns_of_mismatch) return text + how_to_tolerate(*other);
-    if (warned_of_.insert(member.instance).second) out.log(Level::warning, text);
+    const bool is_code = other->kind == Fingerprint::Kind::code;
+    // Other code or precision explains another model, which in turn explains other weights.
+    if (options_.warns_of_mismatch && other->kind != Fingerprint::Kind::precision) {
+      if (warned_of_.insert(member.instance).second) out.log(Level::warning, text);
+    } else if (has_same_model || is_code || other->kind == Fingerprint::Kind::precision) {
+      refused.reason = text + how_to_tolerate(*other);
+      if (is_code) refused.expected_code = {*other};
+    }
   }
-  return judge_data(member.node, data, options_.self, own->second);
+  return refused.reason.empty() ? std::nullopt : std::optional(refused);
 }
 
 void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out) {

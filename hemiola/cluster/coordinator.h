@@ -126,8 +126,8 @@ class Coordinator {
   bool on_member_message(const Envelope& message, Instant now, Outbox& out);
   // Compares those that are ready with this node, and removes those that differ.
   void refuse_different_members(NodeId last_ready, Instant now, Outbox& out);
-  // Empty unless that process must be refused. It takes this node's Ready to know.
-  std::string difference_of(const Member& member, const DataFingerprint& data, Outbox& out);
+  // The message that refuses that process, if it differs. It takes this node's Ready to know.
+  std::optional<End> refusal_of(const Member& member, const DataFingerprint& data, Outbox& out);
   void on_other_data(NodeId node, const std::string& error, Instant now, Outbox& out);
   void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
   void send_start(Instant now, Outbox& out);

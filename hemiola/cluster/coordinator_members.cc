@@ -38,10 +38,9 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
     return out.send(from, Kind::end,
                     End{false, join.instance, *why, false, ErrorCode::invalid_input}.encode());
   }
-  if (const std::string text = difference_of(join.as_member(), join.data, out); !text.empty()) {
-    out.log(Level::info, "refused: " + text);  // the launcher reports it
-    return out.send(from, Kind::end,
-                    End{false, join.instance, text, false, ErrorCode::differs}.encode());
+  if (const std::optional<End> refused = refusal_of(join.as_member(), join.data, out)) {
+    out.log(Level::info, "refused: " + refused->reason);  // the launcher reports it
+    return out.send(from, Kind::end, refused->encode());
   }
   const bool is_new = planner_.add_joining(from, join);
   const std::string arrival =

@@ -16,8 +16,10 @@ void put(Writer& out, const std::vector<T>& values) {
 void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
 void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
 void put(Writer& out, const ProgressLog& progress_log) { progress_log.encode(out); }
+void put(Writer& out, const Fingerprints& fingerprints) { write(out, fingerprints); }
 void put(Writer& out, const DataFingerprint& data) {
   write(out.put(data.digest).put(data.examples).put(data.state_machines), data.fingerprints);
+  out.put_text(data.declarations);
 }
 void put(Writer& out, const std::optional<uint32_t>& number) {
   out.put(number.has_value()).put(number.value_or(0));
@@ -35,8 +37,10 @@ void get(Reader& in, std::vector<T>& values) {
 void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
 void get(Reader& in, ProgressLog& progress_log) { progress_log = ProgressLog::decode(in); }
+void get(Reader& in, Fingerprints& fingerprints) { fingerprints = read_fingerprints(in); }
 void get(Reader& in, DataFingerprint& data) {
-  data = {in.get<uint64_t>(), in.get<uint64_t>(), in.get<uint64_t>(), read_fingerprints(in)};
+  data = {in.get<uint64_t>(), in.get<uint64_t>(), in.get<uint64_t>(), read_fingerprints(in),
+          in.get_text()};
 }
 void get(Reader& in, std::optional<uint32_t>& number) {
   const bool has_number = in.get<bool>();
@@ -108,7 +112,8 @@ using FinishedFormat = WireFormat<Finished, &Finished::worker>;
 Bytes Finished::encode() const { return FinishedFormat::write(*this); }
 std::optional<Finished> Finished::decode(const Bytes& body) { return FinishedFormat::read(body); }
 
-using EndFormat = WireFormat<End, &End::ok, &End::instance, &End::reason, &End::early, &End::code>;
+using EndFormat = WireFormat<End, &End::ok, &End::instance, &End::reason, &End::early, &End::code,
+                             &End::expected_code>;
 Bytes End::encode() const { return EndFormat::write(*this); }
 std::optional<End> End::decode(const Bytes& body) { return EndFormat::read(body); }
 

@@ -32,6 +32,8 @@ struct DataFingerprint {
   // choose their scheme only after loading the data.
   uint64_t state_machines = 0;
   Fingerprints fingerprints = {};
+  // As lines "key = value", so that a refusal can name what differs. It may be left out.
+  std::string declarations = {};
 };
 
 // node → leader: a request to join.
@@ -156,6 +158,7 @@ struct End {
   std::string reason;
   bool early = false;                      // the job is unfinished, but can be resumed
   ErrorCode code = ErrorCode::job_failed;  // the cause, unless `ok`
+  Fingerprints expected_code = {};         // the leader's, if it refuses a process for its code
 
   Bytes encode() const;
   static std::optional<End> decode(const Bytes& body);

@@ -111,6 +111,10 @@ class ClusterStateMachine : public StateMachine {
   void admit_only_on_request() { options_.admits_on_request = true; }
   // This is known only when the program has declared its tables. Call it before the first event.
   void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
+  // Sets DataFingerprint::declarations. Call it before the event Prepared, from any thread.
+  void set_declarations(std::string text) { declarations_ = std::move(text); }
+  // End::expected_code, once the job is over for this node.
+  const Fingerprints& expected_code() const { return expected_code_; }
   // Call this before the first event or, if ClusterOptions::state_machines is not 0, from
   // NodeCore::on_renew. REQUIRES: this node has not sent Ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
@@ -275,6 +279,8 @@ class ClusterStateMachine : public StateMachine {
   Readiness readiness_;
   Rebalancing rebalancing_;
   DataFingerprint data_;
+  std::string declarations_;
+  Fingerprints expected_code_;
   std::vector<Envelope>
       future_messages_;  // sent under memberships that this node does not have yet
   // Requests to join or leave that arrived before this node knew that it is the leader.

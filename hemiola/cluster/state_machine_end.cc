@@ -144,6 +144,7 @@ void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {
   if (end.instance != 0 && end.instance != options_.instance) return;  // for an earlier process
   if (end.instance != 0) {
     const bool differs = end.code == ErrorCode::differs;
+    expected_code_ = end.expected_code;
     return end_with(
         {.reason = differs ? end.reason : name_of(leader()) + " refused this node: " + end.reason,
          .node_only_failure = differs,

@@ -78,7 +78,8 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
   status_.set_loading(options_.self, false);
-  data_ = {prepared.digest, prepared.examples, prepared.state_machines, prepared.fingerprints};
+  data_ = {prepared.digest, prepared.examples, prepared.state_machines, prepared.fingerprints,
+           declarations_};
   if (!prepared.error.empty()) {
     load_failure_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code},
                      now + kWaitToReportLoadFailure};
@@ -205,6 +206,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   readiness_.message.progress_log = calls_.log();
   readiness_.message.blocks_reassigned = calls_.unfinished_blocks();
   readiness_.message.data = data_;
+  if (coordinates()) readiness_.message.data.declarations = declarations_;
   out.send(leader(), Kind::ready, readiness_.message.encode());
 }
 
@@ -223,6 +225,7 @@ void ClusterStateMachine::start(const Start& start, Instant now, Outbox& out) {
     if (!heartbeat_plan_.is_large(membership_)) open_all_links(now, out);
   }
   if (std::exchange(phase_, Phase::running) == Phase::running) return;
+  data_.declarations.clear();  // they are long, and the leader has accepted them
   link_monitor_.links().begin_work(membership_);
   if (leaves) return calls_.discard_log();
   workers_run_ = true;

@@ -61,6 +61,7 @@ size_t NodeReports::parse_message(std::string_view bytes) {
   if (kind != kOutcomeMessage && kind != kStandbyMessage && kind != kProgressMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
     if (kind == kAdvancedMessage) report_.advanced = true;
+    if (kind == kAwaitsCodeMessage) report_.awaits_code = true;
     if (kind == net::LeaveRequests::kFinishing) report_.finishing = true;
     return 1;
   }

@@ -7,6 +7,7 @@
 //   's' status code size reason  its machine waits as a standby; only `reason` counts
 //   'p' status code size reason  likewise, with an encoded fleet::JobProgress as `reason`
 //   'r' status code size reason  its NodeOutcome; `status` and `code` take one byte each
+//   'w'                          it was refused for its code, and exits once that is restored
 //
 // `size` is the length of the rest, in four bytes.
 #pragma once
@@ -25,6 +26,7 @@ namespace hemiola {
 
 inline constexpr char kJoinedMessage = 'j';
 inline constexpr char kAdvancedMessage = 'a';
+inline constexpr char kAwaitsCodeMessage = 'w';
 
 struct NodeOutcome {
   // A value of exit_status_for_launcher() in core/exit_status.h.
@@ -58,6 +60,7 @@ struct NodeReport {
   std::string standby = {};                 // the latest reason for which it waits
   std::string progress = {};                // the latest, if it is the leader
   LastWork last_work = {};                  // its agent adds this after its end
+  bool awaits_code = false;                 // it follows the outcome
 };
 
 NodeOutcome node_outcome(const JobOver& over);

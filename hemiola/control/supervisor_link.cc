@@ -71,6 +71,13 @@ const std::vector<NamedSetting>& launcher_settings() {
   return has_supervisor() ? cached_link()->startup_message().settings : none;
 }
 
+std::vector<Fingerprint> begin_to_await_code() {
+  const SupervisorLink* link = cached_link();
+  if (!link || link->expected_code.empty()) return {};
+  send_on_control(link->fd(), &kAwaitsCodeMessage, 1);
+  return link->expected_code;
+}
+
 SupervisorLink* SupervisorLink::of_this_process() {
   SupervisorLink* link = cached_link();
   if (!link) return nullptr;

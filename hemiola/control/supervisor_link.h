@@ -4,6 +4,7 @@
 
 #include <exception>
 #include <utility>
+#include <vector>
 
 #include "hemiola/control/startup_message.h"
 #include "hemiola/core/state_machine.h"
@@ -39,10 +40,18 @@ class SupervisorLink {
   // It is dropped if the agent has fallen behind.
   void report_progress(const std::string& progress);
 
+  // What the leader has instead, if it has refused this process for its code.
+  std::vector<Fingerprint> expected_code;
+
  private:
   bool has_joined_ = false;  // of_this_process() has returned this object
   const int fd_;
   const StartupMessage startup_;
 };
+
+// Returns SupervisorLink::expected_code. Unless that is empty, the caller must wait until its files
+// have these fingerprints, and then exit. The supervisor then starts the node again.
+// REQUIRES: the node has ended.
+std::vector<Fingerprint> begin_to_await_code();
 
 }  // namespace hemiola

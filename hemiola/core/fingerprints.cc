@@ -26,9 +26,9 @@ const char* likely_cause(Fingerprint::Kind kind) {
       return "its default depends on the device, so pass precision=\"float32\" or \"fixed64\" to "
              "join() on all nodes, or in an adapter's join_options";
     case Fingerprint::Kind::code:
-      return "one of them is an old copy, or was edited after the job had started";
+      return "restore the file as it was when the job started";
     case Fingerprint::Kind::weights:
-      return "load them from the same file, or seed their initial values";
+      return "load the weights from the same file, or seed their initial values";
     case Fingerprint::Kind::example:
       break;
   }
@@ -76,9 +76,11 @@ std::string difference_text(const Fingerprint& own, const std::string& who,
 }
 
 std::string how_to_tolerate(const Fingerprint& own) {
-  return own.kind == Fingerprint::Kind::precision
-             ? ""
-             : " (if it is harmless, set cluster.on_mismatch=warn)";
+  // Nodes with other numbers of examples would disagree about their steps.
+  const bool may_be_harmless =
+      own.kind == Fingerprint::Kind::weights ||
+      (own.kind == Fingerprint::Kind::example && own.name != "the number of examples");
+  return may_be_harmless ? " (if it is harmless, start the job with cluster.on_mismatch=warn)" : "";
 }
 
 }  // namespace hemiola

@@ -319,6 +319,16 @@ void Fleet::end(JobPolicy::Result& result) {
   const bool differs_from_checkpoint =
       roster_.common_startup().flags.resumes_own_checkpoint &&
       std::ranges::count(result.failures, ErrorCode::differs, &RunFailed::code) > 0;
+  const bool relies_on_other_machines = is_open_to_machines() && options_.own_nodes == 0u;
+  if (differs_from_checkpoint &&
+      (!config_.survives() || (roster_.slots() == 0 && !relies_on_other_machines))) {
+    result.failures.back().text += fmt::format(
+        "\n  the job stops at its checkpoint {}; pass --resume to continue from there, either as "
+        "before or with the change",
+        roster_.common_startup().flags.resume.path);
+    result.restart = JobPolicy::Result::Restart::no;
+    return;
+  }
   if (is_open_to_machines() &&
       (roster_.refuse_broken_machines() || lacks_machines || differs_from_checkpoint))
     result.restart = JobPolicy::Result::Restart::yes;

@@ -137,7 +137,9 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
     ++never_joined_;
     return;
   }
-  if (p.becomes_standby() && node.is_wanted) node.restart_at = now;
+  const bool has_awaited_code = p.report.awaits_code && has_begun_ && options_.survives;
+  if ((p.becomes_standby() || has_awaited_code) && node.is_wanted) node.restart_at = now;
+  if (has_awaited_code) return;
   if (p.is_graceful() && (has_begun_ || !options_.survives || is_ending())) return;
 
   const bool was_useful = has_lasted(since.advanced, kStableTime, since.reported.value_or(now));
@@ -186,6 +188,7 @@ bool JobPolicy::lingers(const ProcessState& p, Instant now) const {
 
 bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
   if (kills_all_) return true;
+  if (p.report.awaits_code) return is_ending() || !nodes_.at(p.node).is_wanted;
   const Times& since = nodes_.at(p.node).since;
   const Duration patience = options_.patience + kGrace;
   if (p.user_program && p.is_graceful() && success_ != Ending::none && !has_failed_) {

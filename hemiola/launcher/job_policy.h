@@ -6,7 +6,8 @@
 //  - The members decide whether the job goes on. A failure that one of them reports is the job's
 //    only for as long as the others have not removed that member.
 //  - A process that may be saving is killed only after `patience`, or after a second signal.
-//  - A process that hangs or is suspended outside the job is replaced after `hang_limit`.
+//  - A process that hangs or is suspended outside the job is replaced after `hang_limit`. One
+//    that waits for its code to be restored may do so until the job ends.
 //  - The result of a stop is whether the members have saved. A fault before it counts only if it
 //    would have ended the job without a restart.
 //

@@ -129,7 +129,9 @@ MachineStatus Roster::describe(const Machine& machine) const {
         membership_.has(NodeId{node}, p.state.instance) && !p.state.becomes_standby();
     if (is_participant && !membership_.leaves(NodeId{node})) set(training, "");
     if (status.state == training) continue;
-    if (is_participant) {
+    if (report.awaits_code && report.outcome) {
+      set(refused, first_line(report.outcome->reason));
+    } else if (is_participant) {
       set(leaving, "");
     } else if (!report.standby.empty() || machine.is_dismissed) {
       set(standby, reason_in(report.standby));
@@ -230,6 +232,8 @@ void Roster::take_states(const Status& status) {
     if (p.state.report.joined) machines_.at(p.machine).is_deferred = false;
     if (p.state.becomes_standby() || is_member(p))
       machines_.at(p.machine).is_dismissed = p.state.becomes_standby();
+    if (p.state.report.awaits_code && !chosen.report.awaits_code)
+      note_refusal(p.machine, p.state.end_message());
     if (p.state.report.advanced && !p.advanced_at) p.advanced_at = now_;
     if (is_member(p) &&
         (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))
@@ -377,6 +381,8 @@ void Roster::update(Instant now) {
   has_waited_ = last_heard - hears_since_ >= silence_limit_;
 
   for (auto& [node, p] : processes_) {
+    if (p.state.running && p.state.report.awaits_code && status_of(p.machine).is_leaving)
+      p.orders.kill = true;  // it may have begun to wait only after its agent had asked it to leave
     if (!misses_its_order(p) || holds_up_stop(p)) continue;
     end_unseen(p.state);
     p.state.killed_by_supervisor = true;
@@ -611,7 +617,22 @@ void Roster::forget(uint32_t node) {
   }
 }
 
+// An attempt that begins with a machine that differs from the checkpoint must not cost it its
+// place, or the others theirs. Once another machine has resumed the job, that decides who differs.
+bool Roster::defer_if_it_differs_at_restart(const Process& p) {
+  const bool is_at_restart =
+      common_.flags.resumes_own_checkpoint && p.state.precedes_job && !p.state.report.advanced;
+  const auto can_begin = [&](const Machine* other) {
+    return other->status.machine != p.machine && !other->is_deferred;
+  };
+  if (!is_at_restart || !p.state.reported(ErrorCode::differs) ||
+      std::ranges::none_of(usable_machines(), can_begin))
+    return false;
+  return machines_.at(p.machine).is_deferred = true;
+}
+
 void Roster::count_fault(const Process& p) {
+  if (p.state.report.awaits_code || defer_if_it_differs_at_restart(p)) return;
   if (p.state.is_excluded()) return set_aside(p, p.state.end_message());
   const Slot slot = places_.at(p.state.node);
   std::string way = p.state.report.outcome ? p.state.report.outcome->reason : p.state.end_summary();

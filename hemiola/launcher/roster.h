@@ -11,8 +11,8 @@
 //    either, or if they have not acted within the silence limit.
 //  - A slot whose processes soon fail three times in the same way is set aside, unless the same
 //    happens wherever the job is running. One whose process differs or is convicted is set aside
-//    at once. A machine without other slots is then refused, as is a convicted one if the job runs
-//    elsewhere too.
+//    at once, unless it waits for its code to be restored. A machine without other slots is then
+//    refused, as is a convicted one if the job runs elsewhere too.
 #pragma once
 
 #include <map>
@@ -166,6 +166,7 @@ class Roster {
   bool holds_up_stop(const Process& process) const;
   void admit_if_tested(Machine& machine);
   void note_refusal(MachineId machine, const std::string& problem);
+  bool defer_if_it_differs_at_restart(const Process& process);
   void count_fault(const Process& process);
   void set_aside(const Process& process, const std::string& problem);
   void release_nodes(MachineId machine);

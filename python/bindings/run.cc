@@ -6,6 +6,7 @@
 
 #include <cstdio>
 
+#include "hemiola/control/supervisor_link.h"
 #include "hemiola/control/work_notes.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/launch.h"
@@ -340,6 +341,11 @@ void bind_run(nb::module_& m) {
   m.def("exit_code", [](const std::string& code) { return exit_code(error_code_named(code)); });
   m.def("override_exit_code", override_exit_code);
   m.def("has_supervisor", has_supervisor);
+  m.def("begin_to_await_code", [] {
+    std::map<std::string, uint64_t> hashes;
+    for (const Fingerprint& expected : begin_to_await_code()) hashes[expected.name] = expected.hash;
+    return hashes;
+  });
   m.def("launcher_setting_keys", [] {
     std::vector<std::string> keys;
     for (const NamedSetting& setting : launcher_settings()) keys.push_back(setting.key);

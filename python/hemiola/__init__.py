@@ -2,6 +2,8 @@
 
 import importlib
 
+from ._base.sources import read_sources as _read_sources
+
 # The names are imported when they are first used, so that the command `hemiola`, which is a part of
 # this package, starts without loading NumPy. Type checkers follow the imports below.
 TYPE_CHECKING = False
@@ -45,6 +47,8 @@ _NAMES_BY_MODULE = {
     "_saved.table": ["SavedTable"],
 }
 _MODULES = {name: module for module, names in _NAMES_BY_MODULE.items() for name in names}
+
+_read_sources()
 
 
 def __getattr__(name):

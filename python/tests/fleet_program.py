@@ -59,7 +59,8 @@ def exact_steps():
         work()
         np.copyto(weights, np.frombuffer(view, np.float32))
 
-    exact = run._exact_steps([("weights", weights.size, True)], save=lambda: [weights], load=load)
+    exact = run._exact_steps([("weights", weights.size, True)], save=lambda: [weights], load=load,
+                             identity=f"vocabulary = {Path('other_model').exists()}")
     model = run.state("model", {"weights": weights.copy()})
     for _ in epochs(run):
         for step in exact.steps(STEPS):
@@ -119,6 +120,9 @@ def pytorch():
 if __name__ == "__main__":
     note("starts", socket.gethostname())
     assert not Path("broken").exists()
+    if Path("local.py").exists():
+        sys.path.append(os.getcwd())
+        __import__("local")
     while Path("loading").exists():
         work()
     {mode.__name__: mode for mode in (exact_steps, tables, large_table, pytorch)}[sys.argv[1]]()

@@ -398,6 +398,51 @@ def test_a_machine_with_other_data_cannot_take_over_after_a_restart(network, fle
     assert has_lost_no_epoch(a, b)
 
 
+def write_module(text, *machines):
+    for machine in machines:
+        (machine.disk / "local.py").write_text(text)
+
+
+def is_waiting(machine):
+    return "returns by itself" in log_of(machine)
+
+
+def test_machines_with_an_old_module_wait_until_it_is_updated_they_leave_or_the_job_ends(
+        network, fleet):
+    a, *old = map(network.public, ["a", "updated", "leaves", "stays"])
+    write_module("FACTOR = 2", a)
+    write_module("FACTOR = 1", *old)
+    fleet.listen()
+    first = fleet.add(a)
+    updated, leaves, stays = map(fleet.join, old)
+    fleet.wait_until(lambda: all(map(is_waiting, old)))
+    leaves.terminate()
+    assert exit_codes(leaves) == [STOPPED]
+    write_module("FACTOR = 2", old[0])
+    fleet.wait_for_training(old[0])
+    fleet.finish(first, updated, stays)
+    assert sorted(notes("starts")) == ["a", "leaves", "stays", "updated", "updated"]
+
+
+@pytest.mark.parametrize("is_alone", [False, True])
+def test_a_restart_does_not_begin_with_the_edited_module_of_the_launcher(network, fleet, is_alone):
+    home, other = fleet.home, network.public("other")
+    write_module("FACTOR = 1", home, other)
+    fleet.launch(f"--listen={PORT}", "checkpoint.every=1 epochs")
+    fleet.wait_for_training(home)
+    agents = [] if is_alone else [fleet.add(other)]
+    write_module("FACTOR = 2", home)
+    for pid in {int(line.split(",")[0]) for line in notes("processes")}:
+        os.kill(pid, signal.SIGKILL)
+    if is_alone:
+        assert exit_codes(fleet.launcher) == [1] and "--resume" in log_of(home)
+        return
+    fleet.wait_until(lambda: "on launcher differs from node 0 on other" in log_of(home))
+    write_module("FACTOR = 1", home)
+    fleet.wait_for_training(home, other)
+    fleet.finish(*agents)
+
+
 def test_a_checkpoint_with_a_large_state_travels_to_the_launcher_and_back(network, fleet):
     Path("large_state").touch()
     fleet.listen()

@@ -106,12 +106,14 @@ def test_another_users_repository_above_the_folder_counts_for_nothing(planted):
     assert not Path("ran").exists()
 
 
-def test_a_refusal_recalls_the_ignored_data_which_an_option_adds(network):
+@pytest.mark.parametrize("file, named", [("other_data", "example 0"),
+                                         ("other_model", "vocabulary")])
+def test_a_refusal_recalls_the_ignored_data_which_an_option_adds(network, file, named):
     fleet = Fleet(network.public("launcher"))
     a, b = map(network.public, "ab")
     shutil.copy(fleet_program.__file__, fleet.home.disk / "train.py")
-    (fleet.home.disk / "other_data").touch()
-    (fleet.home.disk / ".gitignore").write_text("other_data")
+    (fleet.home.disk / file).touch()
+    (fleet.home.disk / ".gitignore").write_text(file)
 
     def launch(*options):
         fleet.launcher = fleet.start(fleet.home, "run", f"--listen={PORT}", "--share", "--out=run",
@@ -121,10 +123,10 @@ def test_a_refusal_recalls_the_ignored_data_which_an_option_adds(network):
     launch()
     assert exit_codes(fleet.start(a, "join", f"{fleet.home.address}:{PORT}", "--yes")) == [1]
     for log in "launcher.log", "a.log":
-        assert re.search(r"(?s)differs.*--share leaves out other_data", Path(log).read_text())
+        assert re.search(f"(?s){named}.*--share leaves out {file}", Path(log).read_text())
     fleet.launcher.terminate()
     assert exit_codes(fleet.launcher) == [130]
-    launch("--resume", "--include", "other_data")
+    launch("--resume", "--include", file)
     agent = fleet.start(b, "join", f"{fleet.home.address}:{PORT}", "--yes")
     fleet.wait_for_training(b)
     fleet.finish(agent)

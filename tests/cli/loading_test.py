@@ -84,11 +84,16 @@ def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(cluster, bad
     assert f"node {bad}: ratings.tsv:2: " in cluster.stderr(0)
 
 
-def test_a_machine_with_different_data_is_left_out(cluster):
+def test_a_machine_with_different_data_is_left_out_until_it_has_the_same(cluster):
     (cluster.folders[1] / "ratings.tsv").write_text(RATINGS + "7\t7\t1\n")
     cluster.start()
     assert cluster.exit_codes() == [0, 0]  # a scheduler would end the job if a task failed
     assert "node 1 has loaded different data from node 0: " in cluster.stderr(0)
+
+    (cluster.folders[1] / "ratings.tsv").write_text(RATINGS)
+    cluster.nodes, cluster.port = [], free_port()
+    cluster.start()
+    assert cluster.exit_codes() == [0, 0] and "different data" not in cluster.stderr(0)
 
 
 def test_a_node_without_the_data_receives_them_from_another_node(cluster):

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "hemiola/cluster/log_text.h"
+#include "hemiola/cluster/membership/admission.h"
 #include "hemiola/core/exit_status.h"
 
 namespace hemiola {
@@ -47,12 +48,16 @@ std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
         "different schemes; set sync.scheme=essp(3)",
         name_of(node), name_of(self));
   }
-  // A program that does not describe its data has only its declarations in the digest.
-  if (there.examples == 0 && here.examples == 0) {
-    return fmt::format(
-        "{} has a different model or different data from {}; all nodes must run the same "
-        "program with the same arguments",
-        name_of(node), name_of(self));
+  // If the sizes of the data differ, they are the likely cause of other shapes.
+  if (there.examples == here.examples) {
+    const std::string declared =
+        there.declarations.empty() ? "" : difference(there.declarations, here.declarations);
+    if (!declared.empty() || here.examples == 0) {
+      return fmt::format(
+          "{} has a different model from {}{}; build it from the same arguments, files and seed "
+          "on all nodes",
+          name_of(node), name_of(self), declared.empty() ? ", or other data" : ": " + declared);
+    }
   }
   const std::string text =
       name_of(node) + " has loaded different data from " + name_of(self) + ": ";

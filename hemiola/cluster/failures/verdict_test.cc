@@ -43,6 +43,14 @@ TEST(Verdict, Different_data_are_detected_by_their_fingerprint) {
             "their content differs; are the data files the same?");
 }
 
+TEST(Verdict, The_declaration_that_differs_is_named) {
+  const DataFingerprint here{.digest = 7, .declarations = "a = 1\nwords = [65]\n"},
+      there{.digest = 8, .declarations = "a = 1\nwords = [70]\n"};
+  EXPECT_EQ(judge_data(NodeId{2}, there, NodeId{0}, here),
+            "node 2 has a different model from node 0: words = [70] there and words = [65] here; "
+            "build it from the same arguments, files and seed on all nodes");
+}
+
 TEST(Verdict, Missing_nodes_are_named_and_present_nodes_are_counted) {
   ClusterOptions o;
   o.nodes = 4;

@@ -315,7 +315,10 @@ void RealNode::run_loop() {
 void RealNode::end(const JobOver& over) {
   over_ = over;
   offer_.reset();
-  if (supervisor_) supervisor_->report(over);
+  if (supervisor_) {
+    supervisor_->expected_code = cluster_->expected_code();
+    supervisor_->report(over);
+  }
   node_->close(over);
   ended_.request_stop();
 }
@@ -362,6 +365,7 @@ void RealNode::on_ready(const std::exception* failure) {
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
     cluster_->state_bytes = node_->declared().state_bytes(setup_.engine().cluster.nodes);
+    cluster_->set_declarations(node_->declared().text());
     const Description& description = node_->declared().description();
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),

@@ -16,6 +16,7 @@ from .. import _core
 from .._base.events import EventCallback, EventDelivery
 from .._core import Error
 from .._saved.files import MANIFEST, json_object, read_inside
+from .fingerprints import exit_when_code_is_restored
 from .remote_checkpoints import RemoteCheckpoints
 
 # These are raised as Error, with a traceback. All other codes become JobEnded.
@@ -68,6 +69,8 @@ def describe(error: BaseException) -> str:
 def exception_for(error: Error) -> BaseException:
     if error.code in USER_ERROR_CODES:
         return error
+    if error.code == "differs":
+        exit_when_code_is_restored(str(error))
     # Our launcher prints why a node has ended, and a stopped run has reported that itself.
     if not _core.has_supervisor() and error.code != "interrupted":
         print(f"hemiola: {error}", file=sys.stderr, flush=True)

@@ -1,17 +1,21 @@
 """What the processes of a job compare: a mirror of include/hemiola/core/fingerprint.h."""
 
-import contextlib
+import ast
 import functools
+import itertools
 import os
 import sys
-from collections.abc import Sequence
+import time
+import warnings
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
-from .._core import hash_bytes
+from .._base.sources import read_sources
+from .._core import begin_to_await_code, hash_bytes
 
-# They are installed libraries even if they lie elsewhere. PyTorch generates the last one.
-_NOT_LOCAL = ("hemiola", "torch", "_remote_module_non_scriptable")
+_POLL_SECONDS = 0.5
 
 
 class Fingerprint(NamedTuple):
@@ -22,37 +26,97 @@ class Fingerprint(NamedTuple):
     tolerance: float = 0
 
 
-def _is_local(name: str, file: object) -> bool:
-    return (isinstance(file, str) and file.endswith(".py")
-            and name.partition(".")[0] not in _NOT_LOCAL
-            and "/site-packages/" not in file and "/dist-packages/" not in file
-            and not file.startswith(os.path.dirname(os.__file__) + "/"))
+def _has_effect(node: object) -> bool:
+    """A docstring counts as a comment, so a body that has only one is like `pass`."""
+    is_text = isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+    return not is_text and not isinstance(node, ast.Pass)
 
 
-@functools.cache  # a later join() of this process still runs the code that it has imported
-def _hash_of_file(path: str) -> int:
-    return hash_bytes(Path(path).read_bytes())
+def _pieces_of(text: ast.expr) -> Iterator[object]:
+    """Versions of Python split the literal text of an f-string in different places."""
+    parts: list[Any] = text.values if isinstance(text, ast.JoinedStr) else [text]
+    for is_literal, group in itertools.groupby(parts, lambda part: isinstance(part, ast.Constant)):
+        if not is_literal:
+            yield from group
+        elif literal := "".join(part.value for part in group):
+            yield literal
 
 
-def local_modules() -> dict[str, dict[str, Any]]:
-    """The globals of the script, and of the imported modules that are not installed libraries."""
-    found = {}
-    for name, module in sys.modules.copy().items():
-        with contextlib.suppress(AttributeError):
-            # A lazy module would import itself in getattr().
-            variables = object.__getattribute__(module, "__dict__")
-            if _is_local(name, variables.get("__file__")):
-                found[name] = variables
-    return found
+@functools.cache
+def _compared(fields: tuple[str, ...]) -> list[str]:
+    return sorted(set(fields) - {"ctx", "kind"})  # the latter is the u of u"text"
+
+
+@functools.lru_cache(1024)
+def hash_of_syntax(source: bytes) -> int:
+    """Ignores comments, docstrings and layout, and is the same in all versions of Python.
+
+    ast.dump() is not, because a new version adds fields. They are empty in older code, so empty
+    fields are left out here.
+    """
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            pending: list[Any] = [ast.parse(source)]
+    except (SyntaxError, ValueError, RecursionError):  # it was edited after Python had read it
+        return hash_bytes(source)
+    words = []
+    while pending:
+        node = pending.pop()
+        if isinstance(node, list):
+            words.append(f"[{len(node)}")
+            pending += node
+        elif not isinstance(node, ast.AST):
+            words.append(hex(node) if type(node) is int else ascii(node))
+        elif isinstance(node, ast.JoinedStr | ast.Constant) and isinstance(
+                getattr(node, "value", ""), str):
+            words.append("text")
+            pending.append(list(_pieces_of(node)))
+        else:
+            words.append(type(node).__name__)
+            for field in _compared(node._fields):
+                value = getattr(node, field, None)
+                if type(value) is list and value and isinstance(value[0], ast.stmt):
+                    value = list(filter(_has_effect, value))
+                if value is not None and value != []:
+                    words.append(field)
+                    pending.append(value)
+    return hash_bytes(" ".join(words).encode())
+
+
+def _code() -> Iterator[tuple[str, str, bytes]]:
+    """Yields the name of each fingerprint, and the path and the source that it stands for."""
+    for module, (path, source) in read_sources().items():
+        file = os.path.basename(path).encode(errors="replace").decode()
+        # The second name also finds a script that is called differently.
+        for name in ([f"the script {file}", "the script"] if module == "__main__"
+                     else [f"the module {module} ({file})"]):
+            yield name, path, source
 
 
 def fingerprints_of_code() -> list[Fingerprint]:
-    found = []
-    for name, variables in local_modules().items():
-        file = variables["__file__"]
-        # The second name also finds a script that is called differently.
-        names = ([f"the script {os.path.basename(file)}", "the script"] if name == "__main__"
-                 else [f"the module {name} ({os.path.basename(file)})"])
-        with contextlib.suppress(OSError):
-            found += [Fingerprint("code", each, _hash_of_file(file)) for each in names]
-    return found
+    return [Fingerprint("code", name, hash_of_syntax(source)) for name, _, source in _code()]
+
+
+def _has_syntax(path: str, expected: int) -> bool:
+    try:
+        return hash_of_syntax(Path(path).read_bytes()) == expected
+    except OSError:  # an editor is replacing it
+        return False
+
+
+def exit_when_code_is_restored(refusal: str) -> None:
+    """Returns at once, unless the job has refused this process because of one of its files.
+
+    The launcher starts the node again after the exit, and kills a process that still waits when the
+    job ends. No more of the script runs, so that nothing can keep the node from returning.
+    """
+    if not (expected := begin_to_await_code()):
+        return
+    with suppress(BaseException):  # a signal ends the wait
+        for name, path, _ in _code():
+            if name in expected:
+                print(f"hemiola: {refusal}\n  this node waits, and returns by itself once {path} "
+                      "is restored", file=sys.stderr, flush=True)
+                while not _has_syntax(path, expected[name]):
+                    time.sleep(_POLL_SECONDS)
+    os._exit(1)

@@ -18,7 +18,8 @@ from typing import Any
 import numpy as np
 import torch
 
-from ..._runtime.fingerprints import Fingerprint, local_modules
+from ..._base.sources import local_modules
+from ..._runtime.fingerprints import Fingerprint
 from .._prefetch import Prefetcher
 from .fingerprint import RunningFingerprint
 
