@@ -3,6 +3,7 @@
 import copy
 import dataclasses
 import json
+import math
 import random
 import warnings
 from pathlib import Path
@@ -214,6 +215,17 @@ def test_a_fingerprint_depends_on_values_and_their_order_but_not_on_rounding():
         assert not match([a, b], [b, a]) and not match([a, b], [a, a]), a
     x = torch.randn(1000, 8)
     assert match(list(x), list(x.nextafter(torch.randn_like(x))))
+
+
+def test_a_list_has_the_fingerprint_of_its_items_which_checkpoints_have_stored():
+    floats = [*torch.randn(5000).tolist(), math.nan, math.inf]
+    for items in (floats, [floats, [], floats], [[1, 2], [], (3,)] * 5, [[2**70], [1]],
+                  [0.5, 1, True, "é", None] * 3, [[0.5, 1], [2, 3]] * 5, list(np.arange(9))):
+        at_once, each = RunningFingerprint(), RunningFingerprint()
+        at_once.add(items)
+        for item in items:
+            each.add(item)
+        assert fingerprints_match(at_once.numbers(), each.numbers())
 
 
 def test_each_example_counts_once_through_two_kills_two_joins_a_stop_and_a_resume():

@@ -175,4 +175,4 @@ def test_nodes_whose_data_sets_differ_in_length_do_not_train():
             for x in step:
                 open("trained", "w")"""), nodes=2)
     assert job.wait() == 1 and not Path("trained").exists()
-    assert "960 examples" in job.output and "955 examples" in job.output
+    assert "the number of examples" in job.output and "on_mismatch" not in job.output

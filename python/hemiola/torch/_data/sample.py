@@ -24,6 +24,8 @@ from .._prefetch import Prefetcher
 from .fingerprint import RunningFingerprint
 
 _EXAMPLES = 64
+_FEWEST_EXAMPLES, _ENOUGH_VALUES = 16, 1 << 21  # large examples are slow to load
+_MOST_FIELDS = 100  # a longer mapping holds data, such as sparse features
 _SAMPLED_VALUES = 4096  # of an array
 # Relative. Decoders and resizing may be one level of 255 apart, which matters only in large arrays.
 _TOLERANCE, _TOLERANCE_OF_IMAGES, _SMALLEST_IMAGE = 1e-3, 3e-2, 256
@@ -34,13 +36,17 @@ def _signs() -> np.ndarray:
     return np.random.RandomState(0).choice([-1.0, 1.0], _SAMPLED_VALUES)
 
 
-def _without_folder(value: Any) -> Any:
-    return os.path.basename(value) if isinstance(value, str) and os.path.isabs(value) else value
+class _WithoutFolders(RunningFingerprint):
+    def _add_texts(self, texts: list[str]) -> None:
+        super()._add_texts([os.path.basename(text) if text[:1] == "/" else text for text in texts])
+
+    def _add_float(self, value: float) -> None:
+        self._add_floats(np.array([value]))
 
 
-class _AllBits(RunningFingerprint):
-    def add(self, value: Any) -> None:
-        super().add(repr(value) if isinstance(value, float) else _without_folder(value))
+class _AllBits(_WithoutFolders):
+    def _add_floats(self, values: np.ndarray) -> None:
+        self._add_array(values)
 
     def _add_array(self, array: np.ndarray) -> None:
         super()._add_array(np.frombuffer(array.tobytes(), np.uint8) if array.dtype.kind in "fc"
@@ -54,35 +60,44 @@ def hash_of_batch(batch: Any) -> int:
     return bits.hash
 
 
-class _Field(RunningFingerprint):
+class _Field(_WithoutFolders):
     """Hashes what is exact, and reduces the rest to its norm and a random projection."""
 
     def __init__(self, value: Any) -> None:
         super().__init__()
+        self.size = 0  # numbers and bytes
         self._inexact = [np.zeros(0)]
         self.add(value)
         values = np.concatenate(self._inexact)
+        self._inexact.clear()
+        np.arcsinh(np.nan_to_num(values, copy=False, nan=-1), out=values)
         norm = float(np.sqrt(np.square(values).sum()))
         self.values = [norm, float((values * np.resize(_signs(), len(values))).sum())]
         self.tolerance = 1e-5 + norm * (_TOLERANCE if len(values) < _SMALLEST_IMAGE
                                         else _TOLERANCE_OF_IMAGES)
 
     def add(self, value: Any) -> None:
-        super().add(np.array(value) if isinstance(value, float) else _without_folder(value))
+        self.size += len(value) if isinstance(value, bytes) else 0
+        super().add(value)
 
     def matches(self, other: "_Field") -> bool:
-        return self.hash == other.hash and np.allclose(self.values, other.values, 0,
-                                                       self.tolerance / 100)
+        return self.hash == other.hash and math.dist(self.values, other.values) <= (
+            self.tolerance / 100)
+
+    def _add_floats(self, values: np.ndarray) -> None:
+        self.size += len(values)
+        self._inexact.append(values)
 
     def _add_array(self, array: np.ndarray) -> None:
         if array.dtype.kind not in "fc" and (array.dtype != np.uint8 or array.ndim < 2):
             return super()._add_array(array)
+        self.size += array.size
         sample = array.real.flat[::1 + array.size // _SAMPLED_VALUES]
-        self._inexact.append(np.arcsinh(np.nan_to_num(sample.astype(np.float64), nan=-1)))
+        self._inexact.append(sample.astype(np.float64))
 
 
 def _fields_of(value: Any, path: str = "", depth: int = 2) -> dict[str, _Field]:
-    if depth and isinstance(value, Mapping):
+    if depth and isinstance(value, Mapping) and len(value) <= _MOST_FIELDS:
         parts = {f"the field {key!r} of ": value[key] for key in value}
     elif depth and isinstance(value, tuple | list) and 1 < len(value) <= 8 and not path:
         parts = {f"item {number} of ": item for number, item in enumerate(value)}
@@ -108,8 +123,11 @@ def _state_restorers(thing: Any, seen: dict[int, Any],
         if isinstance(thing, types.FunctionType):
             thing = gc.get_referents(*thing.__closure__ or ())
         parts = thing if isinstance(thing, dict | list | tuple) else getattr(thing, "__dict__", ())
-        if len(parts) <= 100:  # anything longer holds data
-            for part in list(parts.values() if isinstance(parts, Mapping) else parts):
+        if len(parts) > 100:  # it holds data
+            return
+        parts = list(parts.values() if isinstance(parts, Mapping) else parts)
+        if not set(map(type, parts)) <= {float, int, bool, str}:
+            for part in parts:
                 yield from _state_restorers(part, seen, depth - 1)
 
 
@@ -140,14 +158,28 @@ def fingerprints_of_sample(dataset: Any, num_workers: int = 0) -> list[Fingerpri
 
 
 def _fingerprints(dataset: Any) -> list[Fingerprint]:
-    indices = sorted(random.Random(0).sample(range(len(dataset)), min(_EXAMPLES, len(dataset))))
-    loaded, random_fields = {}, set()
+    indices = random.Random(0).sample(range(len(dataset)), min(_EXAMPLES, len(dataset)))
+    loaded: dict[int, dict[str, _Field]] = {}
+    random_fields: set[str] = set()
+    size = 0
+    unread = set(indices)
     for index in indices:
+        if len(loaded) >= _FEWEST_EXAMPLES and size >= _ENOUGH_VALUES:
+            break
+        unread.remove(index)
         # Training reports an example that cannot be loaded, if it ever needs it.
         with contextlib.suppress(Exception):
-            first, second = _load(dataset, index), _load(dataset, index)
-            random_fields |= {key for key in first if not first[key].matches(second[key])}
+            first = _load(dataset, index)
+            if type(dataset) not in (list, tuple) and first.keys() - random_fields:
+                second = _load(dataset, index)
+                random_fields |= {key for key in first if not first[key].matches(second[key])}
             loaded[index] = first
-    return [Fingerprint("example", f"{key}example {index:,}", field.hash, field.values,
-                        math.inf if key in random_fields else field.tolerance)
-            for index, fields in loaded.items() for key, field in fields.items()]
+            size += sum(field.size for field in first.values())
+    # Those that were not read match anything. They keep a later loader's names in their order.
+    keys = {key for fields in loaded.values() for key in fields}
+    return [Fingerprint("example", "the number of examples", len(dataset)),
+            *(Fingerprint("example", f"{key}example {index:,}", field.hash, field.values,
+                          math.inf if key in random_fields else field.tolerance)
+              for index in sorted(loaded) for key, field in loaded[index].items()),
+            *(Fingerprint("example", f"{key}example {index:,}", 0, (), math.inf)
+              for index in sorted(unread) for key in sorted(keys))]
