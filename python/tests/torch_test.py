@@ -18,11 +18,14 @@ import pytest
 import safetensors.torch
 import torch
 from conftest import ROOT
+from hemiola.torch import _parameters
 from hemiola.torch._prefetch import Prefetcher
 from hemiola.torch._state import TrainingState
 from torch import nn
 from torch.nn.utils import prune
 from torch.nn.functional import cross_entropy
+
+LARGE = 300_000  # a frozen parameter of so many floats is not sent
 
 
 @pytest.fixture
@@ -358,10 +361,10 @@ def hashes_of(state):
     return state.hash(), state.weights()[0]
 
 
-def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
+def test_the_state_is_a_safetensors_file_without_copies_or_large_frozen_parameters():
     def set_up(content):
         model = nn.Sequential(nn.Linear(3, 3, dtype=torch.bfloat16), nn.BatchNorm1d(3),
-                              nn.Linear(3, 3).requires_grad_(False))
+                              nn.Linear(600, 600).requires_grad_(False))
         optimizer = torch.optim.Adam(model.parameters())
         holder = Holder(content)
         return model, optimizer, holder, TrainingState(model, [optimizer], [holder])
@@ -376,10 +379,10 @@ def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
     parts = state.save()
     assert any(np.shares_memory(part, model[1].weight.detach().numpy()) for part in parts[1:])
     names = safetensors.torch.load(b"".join(parts))
-    assert "model.0.weight" in names and "model.2.weight" not in names
+    assert {"model.0.weight", "model.2.bias"} <= names.keys() and "model.2.weight" not in names
 
     other_model, other_optimizer, holder, other = set_up({})
-    assert hashes_of(other) != hashes_of(state) and other.identity() != state.identity()
+    assert hashes_of(other) != hashes_of(state)
     other.load(memoryview(b"".join(parts)))
     assert hashes_of(other) == hashes_of(state) and repr(holder.content) == repr(content)
     torch.testing.assert_close(other_optimizer.state_dict()["state"],
@@ -392,7 +395,7 @@ def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
 def test_a_frozen_parameter_that_the_script_changes_is_restored(join, scheme):
     for epochs in (1, 2, 3):
         torch.manual_seed(0)
-        model = nn.ModuleList([nn.Linear(1, 1), nn.Linear(1, 1).requires_grad_(False)])
+        model = nn.ModuleList([nn.Linear(1, 1), nn.Linear(1, LARGE).requires_grad_(False)])
         nn.init.zeros_(model[1].bias)
         with join(model, scheme=scheme, resume="auto") as run:
             for _ in run.epochs(epochs):
@@ -400,7 +403,48 @@ def test_a_frozen_parameter_that_the_script_changes_is_restored(join, scheme):
                     for batch in step:
                         model[0](batch).sum().backward()
                     model[1].bias.data.add_(1)  # which PyTorch's version counter does not see
-        assert model[1].bias == epochs
+        assert (model[1].bias == epochs).all()
+
+
+def train_beside_frozen(join, epochs, small, large, **options):
+    """The numbers fill two frozen parameters. Returns what the small one has in the end."""
+    model = nn.ParameterDict({"trained": torch.ones(1), "small": torch.full([1], small),
+                              "large": torch.full([LARGE], large)}).requires_grad_(False)
+    with join(model, torch.optim.SGD([model["trained"].requires_grad_()]), resume="auto",
+              **options) as run:
+        for _ in run.epochs(epochs):
+            whole_batch(run, torch.ones(2), 1, lambda *_: model["trained"].sum().backward())
+    return model["small"].item()
+
+
+def test_a_resume_loads_small_frozen_parameters_and_names_a_large_one_that_differs(join):
+    train_beside_frozen(join, 1, small=1.0, large=1.0)
+    for _ in range(2):
+        with pytest.raises(hemiola.Error, match="tensor 'large'.*cluster.on_mismatch=warn"):
+            train_beside_frozen(join, 2, small=1.0, large=2.0)
+    assert train_beside_frozen(join, 2, small=2.0, large=1.0) == 1
+    train_beside_frozen(join, 3, small=1.0, large=2.0, settings={"cluster.on_mismatch": "warn"})
+
+
+def test_a_checkpoint_of_0_4_resumes_only_with_its_frozen_parameters(join, monkeypatch):
+    identity = TrainingState.identity
+    with monkeypatch.context() as as_in_0_4:
+        as_in_0_4.setattr(TrainingState, "identity",
+                          lambda state: identity(state).replace(" (in 0.4)", ""))
+        as_in_0_4.setattr(_parameters, "_small_frozen", lambda _: set())
+        as_in_0_4.setattr(_parameters.FrozenParameters, "fingerprints", lambda _: [])
+        train_beside_frozen(join, 1, small=1.0, large=1.0)
+    with pytest.raises(hemiola.Error, match="another model"):
+        train_beside_frozen(join, 2, small=2.0, large=1.0)
+    train_beside_frozen(join, 2, small=1.0, large=1.0)
+
+
+def test_the_frozen_copy_of_a_head_is_sent_although_the_layers_before_it_are_as_large():
+    layers = [nn.Linear(600, 600).requires_grad_(False) for _ in range(5)]
+    model = nn.Sequential(*layers, copy.deepcopy(layers[-1]).requires_grad_())
+    frozen = _parameters.FrozenParameters(dict(model.named_parameters()), sends_small=True)
+    assert [name for name in frozen.to_send() if "weight" in name] == ["4.weight"]
+    assert len(frozen.fingerprints()) == 4
 
 
 @pytest.mark.parametrize("breaks", [False, True])

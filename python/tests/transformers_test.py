@@ -13,7 +13,7 @@ import tracked
 import transformers
 import transformers_program as program
 from framework_faults import notes, run_with_faults
-from jobs import Job
+from jobs import Job, write_script
 from packaging.version import Version
 from records import curves_of, epochs_of, seconds_spent
 
@@ -307,6 +307,24 @@ def test_a_subclass_with_its_own_get_batch_samples_is_refused():
 def test_unsupported_training_arguments_are_rejected(option):
     with pytest.raises(hemiola.Error, match=option):
         program.make(**{option: True})
+
+
+def test_two_nodes_train_a_lora_classifier_whose_head_has_no_seed():
+    sizes = dict(hidden_size=520, num_hidden_layers=1, num_attention_heads=2, intermediate_size=8)
+    config = transformers.RobertaConfig(vocab_size=16, max_position_embeddings=8, **sizes)
+    transformers.RobertaModel(config, add_pooling_layer=False).save_pretrained("base")
+    job = Job(write_script("""
+        import peft, transformers
+        from hemiola.transformers import Trainer
+        model = peft.get_peft_model(
+            transformers.AutoModelForSequenceClassification.from_pretrained("base", num_labels=2),
+            peft.LoraConfig(r=2, task_type="SEQ_CLS"))
+        data = [{"input_ids": [3 + n % 9] * 4, "labels": n % 2} for n in range(16)]
+        Trainer(model, transformers.TrainingArguments(
+            "output", per_device_train_batch_size=2, gradient_accumulation_steps=4, use_cpu=True,
+            num_train_epochs=1, report_to=[]), train_dataset=data).train()
+    """), nodes=2)
+    assert job.wait() == 0 and "differs" not in job.output
 
 
 def test_the_lora_example_trains_and_saves_an_adapter():

@@ -367,7 +367,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
                       config_.sync.scheme->name()));
     }
     replicas_.push_back({averaged, std::nullopt});
-    text_ += fmt::format("averaged = {} values, {} statistics\n", averaged.values.size(),
+    text_ += fmt::format("values to average = {}, with {} statistics\n", averaged.values.size(),
                          averaged.statistics);
   }
   require_valid_state_file(model.state_file);
@@ -378,7 +378,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   } else {
     describe_compression(config_.sync.average.codec, *exact_steps_);
   }
-  digest_of_exact_model_ = digest_of(model);
+  digests_of_exact_model_ = {digest_of(model), digest_in_version_0_4(model)};
   fingerprints_.push_back(fingerprint_of_sums(model.precision == SumPrecision::float32));
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",
@@ -387,7 +387,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
     text_ += fmt::format("tensor {} = {} of {} values\n", tensor.name,
                          tensor.averaged ? "mean" : "sum", tensor.size);
   }
-  text_ += model.identity + "\n";
+  text_ += identity_of(model) + "\n";
 }
 
 void Declarations::describe(Description description) {

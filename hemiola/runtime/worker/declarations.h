@@ -72,7 +72,8 @@ class Declarations {
   const std::vector<SamplerSpec>& samplers() const { return samplers_; }
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
   const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
-  uint64_t digest_of_exact_model() const { return digest_of_exact_model_; }
+  // Those that a checkpoint of this model may have.
+  const std::vector<uint64_t>& digests_of_exact_model() const { return digests_of_exact_model_; }
   const Fingerprints& fingerprints() const { return fingerprints_; }
   const Description& description() const { return description_; }
   // The declarations that must be the same in all workers, as lines "key = value".
@@ -130,7 +131,7 @@ class Declarations {
   std::vector<SamplerSpec> samplers_;
   std::vector<DeclaredHook> hooks_;
   std::optional<steps::Options> exact_steps_;
-  uint64_t digest_of_exact_model_ = 0;
+  std::vector<uint64_t> digests_of_exact_model_;
   AveragedValues exact_weights_;
   Description description_;
   Fingerprints fingerprints_;

@@ -42,6 +42,10 @@ bool has_majority(WorkerGeneration& generation, bool agrees, bool is_newcomer) {
   return in_favour > machines(!agrees && !is_newcomer);
 }
 
+std::string text_of_change(const Fingerprint& own) {
+  return difference_text(own, "this run", "the one that wrote its checkpoint");
+}
+
 }  // namespace
 
 void SameJob::require(const Fingerprints& own) {
@@ -95,11 +99,7 @@ void SameJob::compare_with_earlier_epochs(const Fingerprints& own) {
   const Fingerprint* other = first_difference(own, as_fingerprints(*earlier));
   if (!other) return;
   position_.set_note(kOfEveryEpoch, {});
-  if (!has_compared_ && !position_.joins()) warn_of_change(*other);
-}
-
-void SameJob::warn_of_change(const Fingerprint& own) {
-  boundaries_.warn(difference_text(own, "this run", "the one that wrote its checkpoint"));
+  if (!has_compared_ && !position_.joins()) boundaries_.warn(text_of_change(*other));
 }
 
 void SameJob::compare_with_target(const Fingerprints& own) {
@@ -112,9 +112,18 @@ void SameJob::compare_with_target(const Fingerprints& own) {
       if (!why.empty()) generation.fail(Error(why, ErrorCode::differs));
     });
   }
+  // What was trained fits only the weights that it was trained with.
+  Fingerprints weights = earlier;
+  std::erase_if(weights, [](const auto& one) { return one.kind != Fingerprint::Kind::weights; });
+  if (const Fingerprint* other = first_difference(own, weights);
+      other && !setup_.engine().cluster.warns_of_mismatch) {
+    const Error error(text_of_change(*other) + how_to_tolerate(*other), ErrorCode::incompatible);
+    return slot_.until_done([&](WorkerGeneration& generation) { generation.fail(error); });
+  }
   // The user may have edited the program for a resume.
   std::erase_if(earlier, [](const auto& one) { return one.kind == Fingerprint::Kind::code; });
-  if (const Fingerprint* other = first_difference(own, earlier)) warn_of_change(*other);
+  if (const Fingerprint* other = first_difference(own, earlier))
+    boundaries_.warn(text_of_change(*other));
 }
 
 std::string SameJob::difference(const WorkerGeneration& generation, const Fingerprints& own,

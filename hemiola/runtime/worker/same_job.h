@@ -4,7 +4,7 @@
 //
 // The job's fingerprints are kept like the results of sums, so a process on its way can compare
 // them too. One that joins, or that the launcher restarts, must have the same. One that a user
-// resumes only warns, and replaces them.
+// resumes must have the same weights; of other examples it only warns, and replaces them.
 #pragma once
 
 #include "hemiola/core/fingerprints.h"
@@ -31,7 +31,6 @@ class SameJob {
   void compare_with_leader(const Fingerprints& own);
   void compare_with_target(const Fingerprints& own);
   void compare_with_earlier_epochs(const Fingerprints& own);
-  void warn_of_change(const Fingerprint& own);
   // Empty if there is none, or if it only causes a warning.
   std::string difference(const WorkerGeneration& generation, const Fingerprints& own,
                          const Fingerprints& reference, const std::string& whose);

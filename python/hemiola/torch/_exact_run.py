@@ -66,7 +66,7 @@ class ExactRun(Run):
                 find_non_finite=training_state.find_non_finite, weights=training_state.weights,
                 rounding=self._describe_rounding, is_deterministic=self._has_deterministic_kernels,
                 expects_overflow=training_state.expects_overflow)
-            self._compare_frozen(training_state.parameters.frozen_at_join)
+            self._require_same(training_state.parameters.frozen_at_join.fingerprints())
             self._sums = StepSums(engine, tensors, self._gradients.owners, devices_of(model),
                                   precision, sum_on_device)
         except BaseException as error:

@@ -36,8 +36,8 @@ def join(model: torch.nn.Module,
 
     By default the model is trained in exact steps, whose result does not depend on the number of
     nodes. Nothing is wrapped or patched. Before the first step, all nodes get the leader's weights.
-    Frozen parameters must be equal at the start, because they are sent and saved only once the
-    program has changed them.
+    Large frozen parameters must be equal at the start, because they are sent and saved only once
+    the program has changed them.
 
     On a slow network, set `compress`. On a very slow one, choose an averaging scheme
     (docs/python/local-steps.md). The nodes then take local steps, and the parameters move into one

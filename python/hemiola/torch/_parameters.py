@@ -1,34 +1,88 @@
 """Classifies a model's parameters by whether they are sent to the other nodes.
 
-A parameter is sent if it has required a gradient since join(), or if the program has changed it. Of
-the others, the nodes only compare a hash. Only a parameter in an optimizer may be unfrozen.
+A parameter is sent if it has required a gradient since join(), if the program has changed it, or if
+it is small. Of the others, the nodes only compare hashes. Only a parameter in an optimizer may be
+unfrozen.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import torch
 
 from .._core import Error
+from .._runtime.fingerprints import Fingerprint
 from ._buffers import weight_places
 from ._devices.hashes import combine_hashes, hash_each
 from ._embeddings.modules import embeddings_in
+from ._safetensors import can_store
+
+_BYTES_OF_SMALLEST, _MOST_BYTES_OF_LAST = 1 << 20, 32 << 20
+_MOST_FINGERPRINTS = 256  # they are a part of the job's position
+
+
+def _can_be_overwritten(tensor: torch.Tensor) -> bool:
+    """A quantised subclass has further parts, such as scales, that would not be sent with it."""
+    return (type(tensor) is torch.nn.Parameter and tensor.layout is torch.strided
+            and can_store(tensor) and not tensor.is_inference() and 0 not in tensor.stride())
+
+
+def _small_frozen(parameters: Mapping[str, torch.Tensor]) -> set[str]:
+    """Chooses the frozen parameters that are sent, so that they need no seed.
+
+    These are the smallest ones, and then the last ones for as many bytes as are trained. A new head
+    comes last, and PEFT trains a copy of it, but it is no smaller than the layers before it.
+    """
+    sizes = {name: parameter.nbytes for name, parameter in parameters.items()
+             if not parameter.requires_grad and _can_be_overwritten(parameter)}
+    trained = sum(parameter.numel() * parameter.element_size()
+                  for parameter in parameters.values() if parameter.requires_grad)
+    chosen: set[str] = set()
+
+    def choose(names: Iterable[str], room: int) -> None:
+        for name in names:
+            if name not in chosen and sizes[name] <= room:
+                room -= sizes[name]
+                chosen.add(name)
+
+    choose(sorted(reversed(sizes), key=sizes.__getitem__), _BYTES_OF_SMALLEST)
+    choose(reversed(sizes), min(trained, _MOST_BYTES_OF_LAST))
+    return chosen
 
 
 class FrozenParameters:
     """Detects changes since join() by hashes, as version counters miss writes through `.data`."""
 
-    def __init__(self, parameters: Mapping[str, torch.Tensor]) -> None:
+    def __init__(self, parameters: Mapping[str, torch.Tensor], sends_small: bool = False) -> None:
         self.by_name = {name: parameter for name, parameter in parameters.items()
                         if not parameter.requires_grad}
         self.initial_hashes = hash_each(self.by_name)
-        self._changed: set[str] = set()
+        self._sent = _small_frozen(parameters) if sends_small else set()
+        # Stands for the small ones when nodes compare their models. It is loaded with them.
+        self.hash_of_small = combine_hashes(hash for name, hash in self.initial_hashes.items()
+                                            if name in self._sent)
 
-    def changed(self) -> dict[str, torch.Tensor]:
-        """Returns the changed parameters. It hashes each one not yet known to have changed."""
+    def to_send(self) -> dict[str, torch.Tensor]:
+        """Returns the small and the changed ones. It hashes all that are not known to be either."""
         hashes = hash_each({name: tensor for name, tensor in self.by_name.items()
-                            if name not in self._changed})
-        self._changed |= {name for name in hashes if hashes[name] != self.initial_hashes[name]}
-        return {name: tensor for name, tensor in self.by_name.items() if name in self._changed}
+                            if name not in self._sent})
+        self._sent |= {name for name in hashes if hashes[name] != self.initial_hashes[name]}
+        return {name: tensor for name, tensor in self.by_name.items() if name in self._sent}
+
+    def load(self, name: str, value: torch.Tensor) -> None:
+        """Leaves an equal tensor alone, whose memory may be a read-only file."""
+        tensor = self.by_name[name]
+        if not tensor.is_sparse and len({*hash_each({"old": tensor, "new": value}).values()}) > 1:
+            tensor.copy_(value)
+
+    def fingerprints(self) -> list[Fingerprint]:
+        """Of those that are not sent."""
+        names = [name for name in self.initial_hashes if name not in self._sent]
+        size = 1 + len(names) // _MOST_FINGERPRINTS
+        groups = [names[first:first + size] for first in range(0, len(names), size)]
+        return [Fingerprint("weights", f"the frozen tensor '{group[0]}'" if len(group) == 1
+                            else f"the frozen tensors from '{group[0]}' to '{group[-1]}'",
+                            combine_hashes(self.initial_hashes[name] for name in group))
+                for group in groups]
 
 
 class Parameters:
@@ -58,16 +112,16 @@ class Parameters:
                            if parameter in optimized and parameter.is_floating_point()}
         self._weight_places = weight_places(model)
         self.by_name |= self.weights_in_buffers()
-        self.frozen_at_join = FrozenParameters(self.by_name)
+        self.frozen_at_join = FrozenParameters(self.by_name, sends_small=True)
         self.never_trained = set(self.frozen_at_join.by_name)
 
     def trained(self) -> dict[str, torch.Tensor]:
         return {name: parameter for name, parameter in self.trainable.items()
                 if name not in self.never_trained}
 
-    def changed_without_training(self) -> dict[str, torch.Tensor]:
+    def frozen_to_send(self) -> dict[str, torch.Tensor]:
         self._follow_buffers()
-        return {name: parameter for name, parameter in self.frozen_at_join.changed().items()
+        return {name: parameter for name, parameter in self.frozen_at_join.to_send().items()
                 if name in self.never_trained}
 
     def identity(self) -> dict[str, str]:
@@ -75,7 +129,9 @@ class Parameters:
         lines = {f"parameter {name}": f"{parameter.dtype} {list(parameter.shape)}"
                  for name, parameter in self.by_name.items()}
         frozen = self.frozen_at_join.initial_hashes.values()
-        lines["frozen parameters"] = f"{len(frozen)} with the hash {combine_hashes(frozen):016x}"
+        # The engine uses what follows the mark only to recognise the checkpoints of that version.
+        lines["frozen parameters"] = (f"{len(frozen)} (in 0.4) with the hash "
+                                      f"{combine_hashes(frozen):016x}")
         return lines
 
     def notice_changes(self) -> None:

@@ -13,13 +13,10 @@ import torch
 from .._base.publish import save_model_file
 from .._core import Error
 from .._runtime import run as _run
-from .._runtime.fingerprints import Fingerprint
 from ._data.sample import fingerprints_of_sample
 from ._data.stream import has_indices
-from ._devices.hashes import combine_hashes
 from ._embeddings.modules import embeddings_in
 from ._loader import Collate, Loader, LoaderOptions, load_examples
-from ._parameters import FrozenParameters
 from ._progress_bars import ProgressBars
 from ._refusals import check_indexed_dataset
 from ._safetensors import model_file_parts
@@ -156,10 +153,6 @@ class Run(_run.Run, abc.ABC):
         if not has_indices(dataset):  # a stream is compared while it is read
             return
         self._require_same(fingerprints_of_sample(dataset, num_workers))
-
-    def _compare_frozen(self, frozen: FrozenParameters) -> None:
-        hash = combine_hashes(frozen.initial_hashes.values())
-        self._require_same([Fingerprint("weights", "the frozen weights", hash)])
 
     def _tracker_step(self) -> int:
         return self.steps_done

@@ -22,6 +22,10 @@ _DTYPES = {code: getattr(torch, name) for code, name in {
 _CODES = {dtype: code for code, dtype in _DTYPES.items()}
 
 
+def can_store(tensor: torch.Tensor) -> bool:
+    return tensor.dtype in _CODES
+
+
 def file_parts(tensors: Mapping[str, torch.Tensor],
                metadata: Mapping[str, str]) -> list[bytes | np.ndarray]:
     """Returns the parts of a file, which share the memory of the tensors where they can."""
@@ -30,7 +34,7 @@ def file_parts(tensors: Mapping[str, torch.Tensor],
     offset = 0
     # The widest types come first, so that every tensor is aligned.
     for name, tensor in sorted(tensors.items(), key=lambda item: -item[1].element_size()):
-        if tensor.dtype not in _CODES:
+        if not can_store(tensor):
             raise Error(f"'{name}' has the type {tensor.dtype}, which safetensors cannot store; "
                         "convert it to another one")
         data = bytes_of(tensor)

@@ -86,12 +86,13 @@ class TrainingState:
 
         The optimizers' tensors are left out, because a difference in them reaches the model with
         the next step. Objects of unknown classes may hold times, which differ between nodes.
-        Frozen parameters are left out too, because only save() looks for changes in them.
+        Frozen parameters count as they were at the start, because only save() looks for changes.
         """
         scalars = [[{key: value for key, value in sorted(group.items()) if key != "params"}
                     for optimizer in self.optimizers for group in optimizer.param_groups],
                    [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
-                   [scaler.state_dict() for scaler in self.scalers]]
+                   [scaler.state_dict() for scaler in self.scalers],
+                   self.parameters.frozen_at_join.hash_of_small]
         tensors = self._buffers(of_floats=False) | self.parameters.weights_in_buffers()
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
@@ -137,9 +138,10 @@ class TrainingState:
 
     def save(self) -> list[bytes | np.ndarray]:
         """Returns the file in parts, which share the memory of the tensors."""
-        changed = self.parameters.changed_without_training()
-        tensors = self._model_tensors() | {f"model.{name}": changed[name] for name in changed}
-        plain = {"changed_frozen": list(changed), "optimizer_layout": self._optimizer_states.layout}
+        frozen = self.parameters.frozen_to_send()
+        tensors = self._model_tensors() | {f"model.{name}": frozen[name] for name in frozen}
+        plain = {"changed_frozen": list(frozen), "optimizer_layout": self._optimizer_states.layout,
+                 "hash_of_small": self.parameters.frozen_at_join.hash_of_small}
         structure = json.dumps(self._encode_structure(tensors) | plain, separators=(",", ":"))
         return _safetensors.file_parts(tensors, {"format": "pt", "structure": structure})
 
@@ -158,9 +160,10 @@ class TrainingState:
         layout = structure["optimizer_layout"]
         self._optimizer_states.adopt_layout(layout)
         frozen, changed_frozen = set(structure["frozen"]), set(structure["changed_frozen"])
+        own = self.parameters.frozen_at_join
         for name in changed_frozen:
-            if not self.parameters.by_name[name].is_sparse:
-                self.parameters.by_name[name].copy_(reader.tensor(f"model.{name}"))
+            own.load(name, reader.tensor(f"model.{name}"))
+        own.hash_of_small = structure.get("hash_of_small", own.hash_of_small)  # not in 0.4
         for name, parameter in self.parameters.trainable.items():
             if f"model.{name}" in reader and name not in changed_frozen:
                 self.parameters.never_trained.discard(name)

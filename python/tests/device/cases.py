@@ -126,6 +126,17 @@ def take_steps(model, optimizer, loss_of, steps=3, **options):
         return run._stepper._state, downloads
 
 
+def test_small_frozen_weights_are_in_the_state_but_not_downloaded_in_a_step():
+    model = nn.Sequential(nn.Linear(400, 400).requires_grad_(False), nn.Linear(400, 1)).to(DEVICE)
+    state, downloads = take_steps(model, torch.optim.SGD(model[1].parameters()),
+                                  sum_of_output(model, 400), check_every=1)
+    assert max(downloads) < model[0].weight.nbytes / 20
+    saved, original = memoryview(b"".join(state.save())), model[0].weight.clone()
+    model[0].weight.zero_()
+    state.load(saved)
+    assert torch.equal(model[0].weight, original)
+
+
 def sum_of_output(model, width):
     return lambda _: model(torch.ones(width, device=next(model.parameters()).device)).sum()
 

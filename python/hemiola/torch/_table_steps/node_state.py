@@ -21,7 +21,7 @@ class NodeState:
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any], buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
         self._modules_with_extra_state = modules_with_extra_state(model)
-        self._frozen = FrozenParameters(dict(model.named_parameters()))
+        self.frozen = FrozenParameters(dict(model.named_parameters()))
         self._trainable = {name: parameter for name, parameter in model.named_parameters()
                            if parameter.requires_grad}
         self._embeddings = embeddings_in(model)
@@ -38,7 +38,7 @@ class NodeState:
                  "state_classes": self._classes_of_objects,
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": dict(self._buffers()),
-                 "changed_frozen": self._frozen.changed(),
+                 "changed_frozen": self.frozen.to_send(),
                  "requires_grad": {name: parameter.requires_grad
                                    for name, parameter in self._trainable.items()},
                  "frozen_embeddings": [module._is_frozen for module in self._embeddings],
@@ -65,7 +65,7 @@ class NodeState:
             self._trainable[name].requires_grad_(requires_grad)
         for embedding, is_frozen in zip(self._embeddings, parts["frozen_embeddings"]):
             embedding.requires_grad_(not is_frozen)
-        for name, parameter in self._frozen.by_name.items():
+        for name, parameter in self.frozen.by_name.items():
             if name in parts["changed_frozen"]:
                 parameter.copy_(parts["changed_frozen"][name])
         for name, module in self._modules_with_extra_state.items():

@@ -12,7 +12,6 @@ from .._buffers import persistent_buffers
 from .._embeddings.modules import connect, declarations_in
 from .._embeddings.tables import JobTables
 from .._loader import Loader, LoaderOptions
-from .._parameters import FrozenParameters
 from .._run import Run
 from . import progress
 from .loader import TableLoader, Training
@@ -43,7 +42,7 @@ class TableRun(Run):
             if dense.tensors:
                 dense.copy_tensors_in()
                 self.replica(replica.NAME, dense.values, dense.statistics)
-            self._compare_frozen(FrozenParameters(dict(model.named_parameters())))
+            self._require_same(node_state.frozen.fingerprints())
             self._describe(facts=dense.facts())
             self._engine.call("state", "torch_state", node_state.save, node_state.load)
         except BaseException as error:
