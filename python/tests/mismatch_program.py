@@ -11,6 +11,7 @@ from torch import nn
 
 PLAN = sys.argv[1:]
 IS_ODD = os.environ.get("HEMIOLA_NODE") == ("0" if "on_leader" in PLAN else "1")
+DIFFERS = IS_ODD and "remedy" not in PLAN
 EPOCHS = 5 if "longer" in PLAN else 4
 
 
@@ -32,10 +33,17 @@ class Points(torch.utils.data.Dataset):
 
 torch.manual_seed(1 if "other_data" in PLAN else 0)
 data = Points()
-model = nn.Sequential(nn.Linear(64, 300), nn.GELU(), nn.Linear(300, 2))
+width = 300 + ("other_width" in PLAN and DIFFERS)
+model = nn.Sequential(nn.Linear(64, width), nn.GELU(), nn.Linear(width, 2))
+if "small_frozen" in PLAN:  # only the job's first leader has the values of a solo run
+    torch.manual_seed(IS_ODD or os.path.exists("killed"))
+    model[1] = nn.Linear(width, width).requires_grad_(False)
+if "large_frozen" in PLAN:  # and unused
+    torch.manual_seed(DIFFERS)
+    model[1].weight = nn.Parameter(torch.rand(1000, 1000), requires_grad=False)
 model.register_buffer("calls", torch.zeros(2))
 if "unseeded" in PLAN:
-    torch.seed()
+    torch.manual_seed(0) if "remedy" in PLAN else torch.seed()
     data, _ = torch.utils.data.random_split(data, [128, 32])
 if "other_class" in PLAN and IS_ODD:
     os.environ["MKL_OF_ANOTHER_MACHINE"] = "1"
@@ -44,7 +52,9 @@ if "other_threads" in PLAN:
 optimizer = torch.optim.AdamW(model.parameters(), lr=0.01)
 scaler = torch.amp.GradScaler("cpu", init_scale=2**22 if "fp16" in PLAN else 2**16)
 
-run = hemiola.torch.join(model, optimizer, [scaler], check_every=4, seed=1)
+run = hemiola.torch.join(model, optimizer, [scaler], check_every=4,
+                         seed=1 + ("other_seed" in PLAN and DIFFERS),
+                         precision="float32" if "other_precision" in PLAN and DIFFERS else None)
 if "late_loader" in PLAN:
     run.barrier()
 if "loader_in_epoch" not in PLAN:
@@ -66,6 +76,12 @@ for epoch in run.epochs(EPOCHS):
                 model[0].weight.grad[0, 0] = torch.nan
         scaler.step(optimizer)
         scaler.update()
+        if "kills" in PLAN and step.number == 3 and run.id == 0 and not os.path.exists("killed"):
+            open("killed", "w").close()
+            os.kill(os.getpid(), 9)
+        if "kills" in PLAN and step.number == 6 and IS_ODD:
+            from jobs import wait_for_join_requests  # copies of this file do not find it
+            wait_for_join_requests(1)
         if "own_buffers" in PLAN and IS_ODD and step.number == 13:
             model.calls += 1  # as if this node alone had called BatchNorm
         if "own_rate" in PLAN and IS_ODD and step.number == 12:

@@ -1,6 +1,8 @@
-"""PyTorch jobs in which a node has other code, examples or results, and healthy ones that might
+"""PyTorch jobs in which a node has other weights, examples or results, and healthy ones that might
 seem to. tests/steps/audits_test.cc has the oracles, and fleet_test.py the exclusion of machines."""
 
+import copy
+import cProfile
 import json
 import math
 import random
@@ -66,6 +68,39 @@ def test_the_sample_tells_other_examples_from_harmless_differences():
     assert not differ(*[lambda i: (i * (own.random() < 0.2), i)] * 2)
 
 
+LISTS = {"floats": lambda row: row.tolist(), "nested": lambda row: row.view(-1, 2, 2).tolist(),
+         "pairs": lambda row: (1000 * row).long().view(-1, 2).tolist(),
+         "bools": lambda row: (row > 0).tolist(), "texts": lambda row: [*map(str, row.tolist())],
+         "mixed": lambda row: [[x, int(x), None] for x in row.tolist()],
+         "numpy": lambda row: list(row.numpy()), "ids": lambda row: list((9 * row).int().numpy()),
+         "sparse": lambda row: dict(enumerate(row.tolist()))}
+
+
+@pytest.mark.parametrize("kind", LISTS)
+def test_the_sample_takes_a_long_list_at_once_and_still_tells_it_from_others(kind):
+    def calls(data):
+        profile = cProfile.Profile(builtins=False)
+        profile.runcall(fingerprints_of_sample, data)
+        return sum(entry.callcount for entry in profile.getstats())
+
+    rows = torch.randn(100, 4000, generator=torch.Generator().manual_seed(0))
+    short, long = ([LISTS[kind](row[:size]) for row in rows[:4]] for size in (400, 4000))
+    assert calls(long) < calls(short) + 1000
+    assert differ(lambda i: short[i % 4], lambda i: short[3 - i % 4])
+    assert not differ(lambda i: short[i % 4], lambda i: copy.copy(short[i % 4]))
+
+
+def test_the_sample_has_fewer_examples_if_they_are_large():
+    def read(size):
+        loaded = []
+        found = fingerprints_of_sample(Examples(lambda i: loaded.append(i) or torch.ones(size)))
+        return len(set(loaded)), sorted(fingerprint.name for fingerprint in found)
+
+    (of_small, names), (of_large, same_names) = read(10), read(240_000)
+    assert (of_small, of_large) == (64, 16) and names == same_names
+    assert differ(lambda i: torch.full([240_000], i / 1), lambda i: torch.full([240_000], -i / 1))
+
+
 def test_the_sample_leaves_all_generators_as_they_were():
     def draws(samples):
         torch.manual_seed(1), np.random.seed(1), random.seed(1)
@@ -107,8 +142,8 @@ def test_a_stream_that_differs_later_on_the_leader_ends_the_job():
     assert job.wait() == 1 and job.events("run_failed")[0]["code"] == "disputed"
 
 
-@pytest.mark.parametrize("plan", [["unseeded"], ["unseeded", "late_loader"]])
-def test_a_split_without_a_seed_ends_the_job_unless_it_only_warns(plan):
+def test_a_late_split_without_a_seed_ends_the_job_unless_it_only_warns():
+    plan = "unseeded", "late_loader"
     job = train(2, *plan)
     assert job.wait() == 1 and not Path("model.safetensors").exists()
     assert all(word in job.output for word in ("node 1 on", " of example ", "without a seed"))
@@ -133,44 +168,72 @@ def test_the_adapters_compare_the_examples_too():
     assert job.wait() == 1 and "in example 0" in job.output
 
 
-def test_a_replacement_with_an_edited_module_is_not_started_again():
-    write_script("FACTOR = 1", "local.py")
-    job = Job(write_script("""
-        import os, time, hemiola, local
-        run = hemiola.join()
-        for epoch in run.epochs():
-            if epoch == 2 and run.id == 1:
-                open("local.py", "w").write("FACTOR = 1000")
-                os.kill(os.getpid(), 9)
-            time.sleep(0.02)
-            if run.sum(os.path.exists("finish")):
-                break
-    """), nodes=2, options=["--out=run"])
-    job.wait_until(lambda: "the module local (local.py)" in job.output)
-    Path("finish").touch()
-    assert job.wait() == 0 and summary()["survived"]["nodes_joined"] == 0
+# With `remedy` each node makes the same choice, as its message advises.
+@pytest.mark.parametrize("plan, advice", [
+    ("other_width", "parameter 0.bias = torch.float32 [301] there"),
+    ("other_precision", "pass precision="), ("other_seed", "pass a seed to join()"),
+    ("unseeded", "without a seed"), ("large_frozen", "the frozen tensor '1.weight'; load the")])
+def test_a_job_runs_once_the_advice_about_its_difference_is_followed(plan, advice):
+    job = train(2, plan)
+    assert job.wait() == 1 and advice in job.output and not Path("model.safetensors").exists()
+    offers_to_warn = "cluster.on_mismatch=warn" in job.output
+    assert offers_to_warn == (plan in ("unseeded", "large_frozen"))
+    if offers_to_warn:
+        job = Job(PROGRAM, plan, nodes=2, options=["cluster.on_mismatch=warn"])
+        assert job.wait() == 0 and advice in job.output
+    job = Job(PROGRAM, plan, "remedy", nodes=2)
+    assert job.wait() == 0 and "differs" not in job.output
 
 
-def test_a_restart_of_all_nodes_does_not_continue_with_an_edited_module():
-    write_script("FACTOR = 1", "local.py")
+def test_a_model_with_embeddings_under_a_scheme_runs_once_it_has_a_seed():
+    script = write_script("""
+        import sys, torch, hemiola.torch
+        if "seeded" in sys.argv:
+            torch.manual_seed(0)
+        model = torch.nn.Sequential(hemiola.torch.Embedding("users", 4), torch.nn.Linear(4, 1))
+        run = hemiola.torch.join(model, torch.optim.SGD(model[1].parameters()), scheme="bsp")
+        for step in run.loader(torch.arange(8), 2):
+            for users in step:
+                model(users).sum().backward()
+    """)
+    job = Job(script, nodes=2)
+    assert job.wait() == 1 and "files and seed" in job.output
+    assert Job(script, "seeded", nodes=2).wait() == 0
+
+
+def test_unseeded_frozen_layers_come_from_the_first_leader_through_a_kill_and_a_resume():
+    assert Job(PROGRAM, "small_frozen", "longer", nodes=1).wait() == 0
+    solo = Path("model.safetensors").read_bytes()
+    assert train(2, "small_frozen", "kills", options=["--verbose", "cluster.admit=all"]).wait() == 0
+    assert summary()["survived"]["nodes_joined"] == 1 and "faulty" not in summary()
+    assert train(1, "small_frozen", "longer", options=["--resume"]).wait() == 0
+    assert Path("model.safetensors").read_bytes() == solo
+
+
+def test_local_steps_begin_with_the_frozen_layers_of_the_leader():
     job = Job(write_script("""
-        import glob, os, hemiola, local
-        run = hemiola.join()
-        for epoch in run.epochs():
-            if run.sum(len(glob.glob("run/checkpoints/*/manifest.json"))):
-                if local.FACTOR != 1:
-                    break
-                run.once(lambda: open("local.py", "w").write("FACTOR = 1000"))
-                os.kill(os.getpid(), 9)
-    """), nodes=2, options=["--out=run", "checkpoint.every=1 epochs"])
-    assert job.wait() == 1 and "the module local (local.py)" in job.output
+        import os, torch, hemiola.torch
+        torch.manual_seed(0)
+        model = torch.nn.Sequential(torch.nn.Linear(1, 1), torch.nn.Linear(1, 1))
+        optimizer = torch.optim.SGD(model[0].parameters())
+        model[1].requires_grad_(False)
+        model[1].bias.fill_(float(os.environ["HEMIOLA_NODE"]))
+        run = hemiola.torch.join(model, optimizer, scheme="diloco(2)")
+        for step in run.loader(torch.ones(8, 1), 2):
+            for x in step:
+                assert model[1].bias == 0
+                model(x).sum().backward()
+            optimizer.step()
+        assert run.sum(model[1].bias.item()) == 0
+    """), nodes=2)
+    assert job.wait() == 0 and "AssertionError" not in job.output
 
 
 @pytest.mark.parametrize("late", [[], ["late_loader"], ["loader_in_epoch"]])
 def test_a_resume_may_edit_the_script_but_warns_of_other_examples(late):
     shutil.copy(PROGRAM, "train.py")
     assert train(1, *late, script="train.py").wait() == 0
-    Path("train.py").write_text(PROGRAM.read_text() + "# edited")
+    Path("train.py").write_text(PROGRAM.read_text() + "edited = True")
     shutil.copytree("run", "first")
     job = train(2, "longer", *late, options=["--resume"], script="train.py")
     assert job.wait() == 0 and "differs" not in job.output
