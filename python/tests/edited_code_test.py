@@ -121,7 +121,9 @@ def test_a_refused_node_is_started_again_when_the_file_is_restored_and_no_earlie
     job.wait_until(lambda: len(trained()) == 3)
     assert finish(job)["nodes_joined"] == 1
     assert len(started()) == 4 and {factor for _, factor in trained().values()} == {1}
-    assert job.output.count("in the module local (local.py); restore the file") == 1
+    assert job.output.count(WAITS) == 1
+    [refused] = json.loads(Path("run/summary.json").read_text())["refused"]
+    assert "in the module local (local.py); restore the file" in refused["reason"]
 
 
 @pytest.mark.parametrize("end", ["finish", "interrupt"])
@@ -133,7 +135,7 @@ def test_a_node_that_waits_for_a_file_ends_with_the_job(end):
     Path("finish").touch() if end == "finish" else job.signal()
     assert job.wait() == (0 if end == "finish" else 130)
     assert not Path(f"/proc/{started()[-1][1]}").exists() and len(trained()) == 2
-    assert job.output.count("differs") == 1 and "Traceback" not in job.output
+    assert job.output.count(WAITS) == 1 and "Traceback" not in job.output
 
 
 @pytest.mark.parametrize("nodes, factor", [(1, 1), (2, 1000)], ids=["restored", "kept"])
