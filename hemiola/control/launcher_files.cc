@@ -111,8 +111,9 @@ std::string LauncherFiles::choose_token(const std::string& given) const {
 }
 
 bool LauncherFiles::is_faulty(const std::string& lasting_name) const {
-  return (read_regular_file(faulty_file()) + "\n").find(": " + lasting_name + "\n") !=
-         std::string::npos;
+  const std::string lines = "\n" + read_regular_file(faulty_file()) + "\n";
+  return lines.find(": " + lasting_name + "\n") != lines.npos ||
+         lines.find("\n" + lasting_name + "\n") != lines.npos;  // as version 0.4 wrote it
 }
 
 void LauncherFiles::add_faulty(const std::string& name, const std::string& lasting_name) const try {

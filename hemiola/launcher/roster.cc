@@ -88,7 +88,12 @@ void Roster::give_label(Machine& machine) {
   const std::string name = as_file_name(machine.status.name);
   const MachineId before = machine.status.predecessor;
   std::string label = has(before) ? std::exchange(machines_.at(before).label, "") : "";
-  for (int n = 1; label.empty() || machine_labelled(label) != 0; ++n)
+  if (const auto refused = labels_of_refused_.extract(before)) label = refused.mapped();
+  const auto is_used = [this](const std::string& text) {
+    return machine_labelled(text) != 0 ||
+           std::ranges::count(std::views::values(labels_of_refused_), text) > 0;
+  };
+  for (int n = 1; label.empty() || is_used(label); ++n)
     label = n == 1 ? name : fmt::format("{}-{}", name, n);
   machine.label = label;
   std::erase_if(gone_, [&](const MachineStatus& gone) { return gone.name == label; });
@@ -346,6 +351,7 @@ void Roster::note_refusal(MachineId machine, const std::string& problem) {
 void Roster::refuse(MachineId machine, const std::string& problem, const std::string& advice) {
   if (!has(machine)) return;
   note_refusal(machine, problem);
+  labels_of_refused_[machine] = label_of(machine);
   notices_.push_back(fmt::format("refused {}: {}{}", label_of(machine), problem, advice));
   dismissals_[machine] = {kFailedStatus,
                           problem + "; this machine is left out of the job" + advice};
@@ -381,8 +387,10 @@ void Roster::update(Instant now) {
   has_waited_ = last_heard - hears_since_ >= silence_limit_;
 
   for (auto& [node, p] : processes_) {
-    if (p.state.running && p.state.report.awaits_code && status_of(p.machine).is_leaving)
-      p.orders.kill = true;  // it may have begun to wait only after its agent had asked it to leave
+    if (p.state.running && p.state.report.awaits_code) {
+      const bool blocks_spare = has_own_code(p.machine) && slots() > max_nodes_;
+      p.orders.kill = p.orders.kill || blocks_spare || status_of(p.machine).is_leaving;
+    }
     if (!misses_its_order(p) || holds_up_stop(p)) continue;
     end_unseen(p.state);
     p.state.killed_by_supervisor = true;
@@ -632,7 +640,13 @@ bool Roster::defer_if_it_differs_at_restart(const Process& p) {
 }
 
 void Roster::count_fault(const Process& p) {
-  if (p.state.report.awaits_code || defer_if_it_differs_at_restart(p)) return;
+  if (p.state.report.awaits_code) {
+    // It was ended for a spare, or for another attempt, which must not begin with its code.
+    const bool loses_place = p.state.killed_by_supervisor && has_own_code(p.machine) &&
+                             !is_stopping_ && !has_ended_gracefully_;
+    if (!loses_place) return;
+  }
+  if (defer_if_it_differs_at_restart(p)) return;
   if (p.state.is_excluded()) return set_aside(p, p.state.end_message());
   const Slot slot = places_.at(p.state.node);
   std::string way = p.state.report.outcome ? p.state.report.outcome->reason : p.state.end_summary();

@@ -166,6 +166,9 @@ class Roster {
   bool holds_up_stop(const Process& process) const;
   void admit_if_tested(Machine& machine);
   void note_refusal(MachineId machine, const std::string& problem);
+  bool has_own_code(MachineId machine) const {
+    return has(machine) && !status_of(machine).sees_run_folder;
+  }
   bool defer_if_it_differs_at_restart(const Process& process);
   void count_fault(const Process& process);
   void set_aside(const Process& process, const std::string& problem);
@@ -180,6 +183,7 @@ class Roster {
   std::vector<MachineStatus> gone_;  // the latest ones
   std::vector<std::string> notices_;
   std::vector<Orders::Refusal> refusals_;  // the latest of each machine, in all attempts
+  std::map<MachineId, std::string> labels_of_refused_;  // only its successor gets such a label
   std::string reminder_;
   std::vector<std::pair<std::string, Status>> faulty_;
   std::set<std::string> different_;  // the machines that were refused for that, by name

@@ -552,6 +552,14 @@ TEST_F(TwinMachines, The_other_machines_learn_of_a_refusal) {
   EXPECT_EQ(roster_.take_faulty().at(0).first, "vm-2");
 }
 
+TEST_F(TwinMachines, The_name_of_a_refused_machine_passes_only_to_its_successor) {
+  roster_.refuse(2, "why");
+  report(roster_, {.machine = 3, .name = "vm"});
+  report(roster_, {.machine = 4, .predecessor = 2, .name = "vm"});
+  EXPECT_EQ(roster_.label_of(3), "vm-3");
+  EXPECT_EQ(roster_.label_of(4), "vm-2");
+}
+
 TEST_F(TwinMachines, A_dismissed_machine_is_a_standby_until_it_is_admitted_again) {
   using enum MachineState;
   EXPECT_EQ(report_second({.instance = 2, .running = true}), training);

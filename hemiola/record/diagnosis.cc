@@ -527,7 +527,7 @@ Finding Examination::refusal() const {
           "The run lacked the work of the nodes that were refused on {}{}.", facts_.refused[0].name,
           others == 0 ? ""
                       : fmt::format(" and on {} more machine{}", others, others == 1 ? "" : "s")),
-      .advice = "Remove the reason for the refusal, so that these nodes can take part."};
+      .advice = "If they have not returned since, remove the reason for the refusal."};
 }
 
 Finding Examination::healthy() const {

@@ -116,7 +116,7 @@ def exit_when_code_is_restored(refusal: str) -> None:
         for name, path, _ in _code():
             if name in expected:
                 print(f"hemiola: {refusal}\n  this node waits, and returns by itself once {path} "
-                      "is restored", file=sys.stderr, flush=True)
+                      "is restored\n", end="", file=sys.stderr, flush=True)
                 while not _has_syntax(path, expected[name]):
                     time.sleep(_POLL_SECONDS)
     os._exit(1)
