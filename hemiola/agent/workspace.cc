@@ -247,6 +247,9 @@ void Workspace::on(const Answer& answer, Instant now) {
     // With a new checkpoint the launcher drops the report and the summary as outdated.
     sent_versions_["record.json"] = sent_versions_["summary.json"] = 0;
   }
+  // A later agent would send it again, in place of a newer one.
+  if (std::error_code ignored; answer.error.empty() && name.starts_with("checkpoints/"))
+    fs::remove_all(queue_.front().path, ignored);
   finish(answer.error);
 }
 

@@ -407,6 +407,21 @@ def is_waiting(machine):
     return "returns by itself" in log_of(machine)
 
 
+@pytest.mark.parametrize("cause", ["restart", "spare"])
+def test_a_machine_that_waits_for_a_module_neither_begins_the_job_anew_nor_blocks_a_spare(
+        network, fleet, cause):
+    a, old, spare = map(network.public, ["a", "old", "spare"])
+    write_module("FACTOR = 2", a, spare)
+    write_module("FACTOR = 1", old)
+    fleet.listen("--max-nodes=2", "checkpoint.every=none")
+    agents, stale = [fleet.add(a)], fleet.join(old)
+    fleet.wait_until(lambda: is_waiting(old))
+    a.kill("python") if cause == "restart" else agents.append(fleet.add(spare))
+    assert exit_codes(stale) == [1] and not notes("epochs-old")
+    fleet.wait_for_training(a)
+    fleet.finish(*agents)
+
+
 def test_machines_with_an_old_module_wait_until_it_is_updated_they_leave_or_the_job_ends(
         network, fleet):
     a, *old = map(network.public, ["a", "updated", "leaves", "stays"])
@@ -898,6 +913,7 @@ def test_both_sides_of_a_dispute_reach_the_launcher_and_displace_no_checkpoint(n
     assert exit_codes(fleet.launcher, *agents) == [1, 1, 1]
     folders = [path.parent.parent.name for path in fleet.run.glob("checkpoints/**/manifest.json")]
     assert sorted(folders) == ["checkpoints", "doubtful-node-0", "doubtful-node-1"]
+    assert not list(bad.disk.rglob("doubtful-*"))  # or a later agent would send it again
 
     shutil.move(fleet.run, fleet.home.disk / "disputed")
     last_epoch = int(notes("epochs-good")[-1])

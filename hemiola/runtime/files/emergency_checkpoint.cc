@@ -145,7 +145,7 @@ void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& sel
   remove_old(folder, next_sequence(folder) - 1, 1, disk());
   events.log(Level::warning,
              fmt::format("{} has saved its state after {} steps as doubtful; to go on from there, "
-                         "pass --resume RUN/checkpoints/{}",
+                         "start a new run, in another folder, with --resume RUN/checkpoints/{}",
                          self.description(), model.steps_done(), name));
 } catch (const std::exception& error) {
   events.log(Level::warning, std::string("cannot write a doubtful checkpoint: ") + error.what());

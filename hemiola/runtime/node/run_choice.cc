@@ -18,19 +18,27 @@ namespace fs = std::filesystem;
 
 bool can_resume(const std::string& run) { return has_checkpoint(run) || has_open_attempt(run); }
 
+void refuse_doubtful_checkpoints(const std::string& run) {
+  const auto doubtful = doubtful_folders_in(run + "/checkpoints");
+  if (doubtful.empty()) return;
+  throw Error(
+      fmt::format("{0} has only checkpoints that are doubtful; start a new run, in another folder, "
+                  "from the beginning or with --resume {0}/checkpoints/{1}",
+                  run, doubtful[0]));
+}
+
 // An empty `requested` (Config::resume) means this job's own run in the folder `runs`.
 std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
                              const std::string& runs) {
-  if (!requested.empty()) return resolve_run(requested, can_resume);
+  if (!requested.empty()) {
+    const std::string from = resolve_run(requested, can_resume);
+    if (!can_resume(from)) refuse_doubtful_checkpoints(from);
+    return from;
+  }
   const std::string& run_folder = setup.flags.run_folder;
   const std::string from = run_folder.empty() ? resolve_run(runs, can_resume) : run_folder;
   if (!checkpoints_in(from + "/checkpoints").empty() || can_resume(from)) return from;
-  if (const auto doubtful = doubtful_folders_in(from + "/checkpoints"); !doubtful.empty()) {
-    throw Error(
-        fmt::format("{0} has only checkpoints that are doubtful; start without --resume, or name "
-                    "one, as in --resume {0}/checkpoints/{1}",
-                    from, doubtful[0]));
-  }
+  refuse_doubtful_checkpoints(from);
   throw Error(
       fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
                   "the folder of another run to --resume",
