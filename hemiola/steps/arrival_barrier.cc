@@ -77,8 +77,8 @@ void ArrivalBarrier::request_transfer(NodeId donor, Instant now, Outbox& out) {
 
 std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
   if (models_.empty()) return std::nullopt;
-  std::map<NodeId, uint64_t> hashes;
-  for (const auto& [node, model] : models_) hashes[node] = mix(model.hash, rests_.at(node).hash);
+  hashes_.clear();
+  for (const auto& [node, model] : models_) hashes_[node] = mix(model.hash, rests_.at(node).hash);
   // Before the first step, models differ simply because their initial values were random. The
   // first node then wins, because it may be the only one that has loaded pretrained weights.
   const uint64_t steps = position_->steps_done;
@@ -90,13 +90,14 @@ std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
       verdict && jury_.announce(*verdict, models_, fmt::format("model after {} steps", steps), out);
   if (has_verdict_) return std::nullopt;
 
+  const bool insists = position_->is_step() && std::exchange(insists_on_repair_, false);
   const NodeId donor = verdict      ? verdict->winner
                        : steps == 0 ? models_.begin()->first
-                                    : jury_.most_common(hashes);
+                                    : jury_.most_common(hashes_);
   for (const auto& [node, model] : models_) {
-    if (hashes.at(node) == hashes.at(donor)) continue;
+    if (hashes_.at(node) == hashes_.at(donor)) continue;
     const bool is_rounding = steps > 0 && rests_.at(node).is_like(rests_.at(donor)) &&
-                             distance(model, models_.at(donor)) <= kLargestDrift;
+                             differ_only_by_drift(model, models_.at(donor));
     if (steps > 0 && !is_rounding) {
       jury_.warn_of(
           node, fmt::format(kUnregisteredState, steps, jury_.name_of(node), jury_.name_of(donor)),
@@ -105,7 +106,9 @@ std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
     if (steps > 0) jury_.end_promise(node, donor, steps, out);
     const bool is_wanted =
         repair_ == Repair::of_all || (repair_ == Repair::of_leader && node == kLeader);
-    if (is_wanted && (!is_rounding || can_afford_repair_)) need_state_.insert(node);
+    if (!is_wanted || (is_rounding && !can_afford_repair_ && !insists)) continue;
+    need_state_.insert(node);
+    hashes_[node] = hashes_.at(donor);
   }
   return need_state_.empty() ? std::nullopt : std::optional(donor);
 }

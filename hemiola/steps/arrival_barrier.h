@@ -51,8 +51,11 @@ class ArrivalBarrier {
   // The announcement of the most senior program at the current position, if any has arrived.
   const std::optional<Arrival>& position() const { return position_; }
   bool all_have_proceeded() const { return released_ == jury_.nodes(); }
-  // At a step, this means that only rounding sets their models apart once they have proceeded.
   bool have_all_compared() const { return models_.size() == jury_.nodes(); }
+  // Of the models that the nodes have once they have proceeded from a comparison.
+  const std::map<NodeId, uint64_t>& hashes() const { return hashes_; }
+  // The next comparison at a step repairs any difference, whatever that costs.
+  void insist_on_repair() { insists_on_repair_ = true; }
   bool anyone_wants_pause() const { return wants_pause_; }
   // Forgets the arrivals, because the programs go on to the next position.
   void end();
@@ -66,6 +69,7 @@ class ArrivalBarrier {
   std::optional<NodeId> donor_;  // the node that is sending its state to `need_state_`
   uint32_t transfers_ = 0;
   Instant transfer_began_;
+  bool insists_on_repair_ = false;
   bool has_verdict_ = false;  // then nobody proceeds in this generation
 
   // At the current position.
@@ -73,6 +77,7 @@ class ArrivalBarrier {
   NodeId most_senior_;
   ResultDigests models_;
   std::map<NodeId, RestOfState> rests_;
+  std::map<NodeId, uint64_t> hashes_;  // of the whole states
   Repair repair_ = Repair::none;
   bool can_afford_repair_ = true;
   Duration time_of_transfers_;

@@ -10,8 +10,9 @@
 
 namespace hemiola::steps {
 
-Audit::Audit(Jury& jury, uint64_t step, uint32_t micro_batches, Outbox& out)
-    : jury_(jury), step_(step), micro_batches_(micro_batches) {
+Audit::Audit(Jury& jury, std::map<NodeId, uint64_t> models, uint64_t step, uint32_t micro_batches,
+             Outbox& out)
+    : jury_(jury), models_(std::move(models)), step_(step), micro_batches_(micro_batches) {
   std::set<NodeId> all;
   for (NodeId node{0}; node.value < jury.nodes(); ++node.value) all.insert(node);
   ask(all, out);
@@ -30,15 +31,24 @@ void Audit::ask(const std::set<NodeId>& nodes, Outbox& out) {
 void Audit::on_answer(NodeId node, ResultDigest digest, Outbox& out) {
   require_well_formed(awaited_.erase(node) == 1);
   if (is_round_of_other_micro_batch()) {
-    ResultDigest& all = of_others_[node];
-    all.hash = mix(all.hash, digest.hash);
-    all.sketch.insert(all.sketch.end(), digest.sketch.begin(), digest.sketch.end());
+    of_other_[node] = std::move(digest);
   } else {
     if (round_ == 1) first_hashes_[node] = digest.hash;
     if (round_ > 1 && are_far_apart(latest_.at(node), digest)) erratic_.insert(node);
     latest_[node] = std::move(digest);
   }
   if (awaited_.empty()) end_round(out);
+}
+
+// It is left out if any node's result shows nothing, so that the sketches stay in step.
+void Audit::add_other_micro_batch() {
+  const ResultDigests digests = std::exchange(of_other_, {});
+  if (std::ranges::any_of(digests, [](const auto& of) { return of.second.sketch.empty(); })) return;
+  for (const auto& [node, digest] : digests) {
+    ResultDigest& all = of_others_[node];
+    all.hash = mix(all.hash, digest.hash);
+    all.sketch.insert(all.sketch.end(), digest.sketch.begin(), digest.sketch.end());
+  }
 }
 
 bool Audit::are_far(NodeId a, NodeId b) const {
@@ -58,7 +68,7 @@ bool Audit::has_random_program(NodeId node) const {
   return !erratic.empty() && jury_.votes_of(erratic, alike) > 1;
 }
 
-bool Audit::contradict(NodeId a, NodeId b) const {
+bool Audit::would_contradict(NodeId a, NodeId b) const {
   return parties_.contains(a) && parties_.contains(b) &&
          latest_.at(a).rounding == latest_.at(b).rounding && are_far(a, b) &&
          !has_random_program(a);
@@ -66,9 +76,10 @@ bool Audit::contradict(NodeId a, NodeId b) const {
 
 void Audit::end_round(Outbox& out) {
   if (round_ > 1 + other_rounds_) return end_repetition(out);
+  add_other_micro_batch();
   if (round_ == 1) {
     parties_ = Jury::parties(latest_, std::bind_front(&Audit::are_far, this));
-    if (!Jury::parties(latest_, std::bind_front(&Audit::contradict, this)).empty())
+    if (!Jury::parties(latest_, std::bind_front(&Audit::would_contradict, this)).empty())
       other_rounds_ = std::min(kOtherMicroBatches, micro_batches_ - 1);
   }
   if (!parties_.empty()) return ask(parties_, out);
@@ -99,7 +110,11 @@ void Audit::close_without_verdict(Outbox& out) {
   const auto other = std::ranges::find_if(
       first_hashes_, [&](const auto& entry) { return entry.second != first_hashes_.at(common); });
   if (other == first_hashes_.end()) return;
-  const auto named = parties_.empty() ? std::nullopt : warn_of_large_distances(out);
+  needs_equal_models_ = !Jury::parties(latest_, [this](NodeId a, NodeId b) {
+                           return models_.at(a) != models_.at(b) && would_contradict(a, b);
+                         }).empty();
+  const auto named =
+      parties_.empty() || needs_equal_models_ ? std::nullopt : warn_of_large_distances(out);
   jury_.end_promise(named.value_or(other->first), common, step_ + 1, out);
 }
 

@@ -224,6 +224,9 @@ void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, 
   audit_->on_answer(node, std::move(answer.digest), out);
   are_audits_useful_ = audit_->was_useful();
   rounds_of_last_audit_ = audit_->rounds();
+  if (!audit_->needs_equal_models()) return;
+  barrier_.insist_on_repair();
+  needs_audit_ = true;
 }
 
 void Coordinator::on_sum_discarded(NodeId node, Instant now) {
@@ -253,7 +256,7 @@ void Coordinator::advance(Instant now, Outbox& out) {
     return;
   }
   if (!released.empty() && is_audit_due(now)) {
-    audit_.emplace(jury_, open_.step, position.micro_batches, out);
+    audit_.emplace(jury_, barrier_.hashes(), open_.step, position.micro_batches, out);
     last_audit_ = now;
     needs_audit_ = false;
   } else {

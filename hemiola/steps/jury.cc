@@ -142,12 +142,12 @@ void Jury::end_promise(NodeId node, NodeId other, uint64_t step, Outbox& out) {
   send_to_all(Kind::other_bits, encode(OtherBits{member.machine_name(), member.node.value, step}),
               out);
   if (warned_of_.contains(node)) return;
-  out.log(
-      Level::warning,
-      fmt::format("{} differs from {} in step {}, so this run is not bitwise reproducible; "
-                  "the difference is small, as from other processors, libraries or threads, "
-                  "kernels that are chosen by timing, or a value that each node keeps for itself",
-                  name_of(node), name_of(other), step));
+  out.log(Level::warning,
+          fmt::format("{} differs from {} in step {} by no more than rounding can explain, so this "
+                      "run is not bitwise reproducible; "
+                      "the usual causes are other processors, libraries or threads, kernels that "
+                      "are chosen by timing, and a value that each node keeps for itself",
+                      name_of(node), name_of(other), step));
 }
 
 void Jury::send_to_all(Kind kind, const Bytes& body, Outbox& out) const {

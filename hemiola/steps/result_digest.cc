@@ -39,11 +39,16 @@ bool ResultDigest::is_finite() const {
 }
 
 void ResultDigest::write(Writer& out) const {
-  out.put(hash).put_all<double>(sketch).put_all<double>(norms).put(rounding).put(last_good_step);
+  out.put(hash)
+      .put_all<double>(sketch)
+      .put_all<double>(norms)
+      .put_all<double>(sample)
+      .put(rounding)
+      .put(last_good_step);
   out.put(is_newcomer);
 }
 ResultDigest ResultDigest::read(Reader& in) {
-  return {in.get<uint64_t>(), in.get_all<double>(), in.get_all<double>(),
+  return {in.get<uint64_t>(), in.get_all<double>(), in.get_all<double>(), in.get_all<double>(),
           in.get<uint64_t>(), in.get<uint64_t>(),   in.get<bool>()};
 }
 
@@ -69,6 +74,11 @@ double distance(const ResultDigest& a, const ResultDigest& b) {
   }
   return of_difference > 0 ? std::sqrt(of_difference / std::max(of_a, of_b))
                            : distance(a.norms, b.norms);
+}
+
+bool differ_only_by_drift(const ResultDigest& a, const ResultDigest& b) {
+  return std::max(distance(a, b), distance({a.hash, a.sample}, ResultDigest{b.hash, b.sample})) <=
+         kLargestDrift;
 }
 
 void AuditAnswer::write(Writer& out) const {

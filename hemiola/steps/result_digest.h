@@ -18,10 +18,11 @@ struct ResultDigest {
   // Of a gradient: a few numbers that are as far apart as the gradients. It is empty after an
   // overflow under a loss scaler, which rounding can cause, and which therefore shows nothing.
   std::vector<double> sketch = {};
-  std::vector<double> norms = {};  // of a model's tensors
-  uint64_t rounding = 0;           // a hash of the processor and of ExactModel::rounding
-  uint64_t last_good_step = 0;     // the steps that were done at its last check of this kind
-  bool is_newcomer = false;        // it has joined the job, and none of its work has counted yet
+  std::vector<double> norms = {};   // of a model's tensors
+  std::vector<double> sample = {};  // of its weights; see ExactModel::Weights
+  uint64_t rounding = 0;            // a hash of the processor and of ExactModel::rounding
+  uint64_t last_good_step = 0;      // the steps that were done at its last check of this kind
+  bool is_newcomer = false;         // it has joined the job, and none of its work has counted yet
 
   bool is_finite() const;
   void write(Writer& out) const;
@@ -29,7 +30,7 @@ struct ResultDigest {
 };
 
 // Both are relative to the larger result. Between norms it is the largest of those of finite
-// entries. It is infinite if only one of the results is finite.
+// entries, and absolute below 1. It is infinite if only one of the results is finite.
 double distance(std::span<const double> norms, std::span<const double> other_norms);
 double distance(const ResultDigest& a, const ResultDigest& b);
 
@@ -37,9 +38,12 @@ double distance(const ResultDigest& a, const ResultDigest& b);
 // by 1.5 moves it by a third. No precision gets a lower limit, because a smaller error is lost in
 // the differences between micro-batches.
 inline constexpr double kHarmfulDistance = 0.25;
-// Models that have drifted so far are repaired at any cost, so rounding never leads to a verdict.
+// Models that have drifted so far are repaired at any cost, before they can get far apart.
 inline constexpr double kLargestDrift = 0.03;
 static_assert(kLargestDrift < kHarmfulDistance);
+
+// Of two models. Their samples count only here, because some optimizers magnify rounding.
+bool differ_only_by_drift(const ResultDigest& a, const ResultDigest& b);
 
 inline bool are_far_apart(const ResultDigest& a, const ResultDigest& b) {
   return distance(a, b) > kHarmfulDistance;

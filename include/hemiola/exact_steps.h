@@ -111,6 +111,9 @@ struct ExactModel {
     std::vector<double> norms;  // such as the Euclidean and the maximum norm of each tensor
     // Of values that the program sets itself, so that a large difference is no fault either.
     std::vector<double> norms_of_buffers = {};
+    // A few weights of each tensor, in units of its typical weight. Norms hide a change of
+    // direction.
+    std::vector<double> sample = {};
   };
   std::function<Weights()> weights = {};
   // Describes what decides the last bits and the random numbers besides the processor, such as a
@@ -123,9 +126,10 @@ struct ExactModel {
   std::function<bool()> expects_overflow = {};
 
   SumPrecision precision = SumPrecision::fixed64;
-  // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of frozen
-  // parameters, which are never sent. A process whose lines differ is not admitted to the job.
+  // Lines "key = value" that must be equal in all workers, such as shapes. A process whose lines
+  // differ is not admitted to the job, and cannot resume its checkpoints.
   std::string identity = {};
+  std::string former_identity = {};  // if set, a checkpoint that was written with it is resumed too
   std::string state_file = "state.bin";  // the checkpoint file that stores what `save` returns
 
   // It is needed under an averaging scheme, if Run::averages() is true. With tables it is optional,

@@ -175,12 +175,13 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
   };
   take(model.hash, "hash");
   take(model.find_non_finite, "find_non_finite");
-  std::function<std::tuple<uint64_t, std::vector<double>, std::vector<double>>()> weights;
+  using Numbers = std::vector<double>;
+  std::function<std::tuple<uint64_t, Numbers, Numbers, Numbers>()> weights;
   take(weights, "weights");
   if (weights)
     model.weights = [weights] {
-      auto [hash, norms, of_buffers] = weights();
-      return ExactModel::Weights{hash, std::move(norms), std::move(of_buffers)};
+      auto [hash, norms, of_buffers, sample] = weights();
+      return ExactModel::Weights{hash, std::move(norms), std::move(of_buffers), std::move(sample)};
     };
   take(model.rounding, "rounding");
   take(model.is_deterministic, "is_deterministic");

@@ -20,7 +20,7 @@ import hemiola.torch
 import torch
 from torch import nn
 
-WIDTH, LAYERS, CLASSES, STEPS = 64, 6, 8, 16
+WIDTH, LAYERS, CLASSES, STEPS = 64, 7, 8, 16
 WARM_UP_S, COMPILATION_S, EVALUATION_S = 6, 1, 8  # a micro-batch takes about 0.02
 
 
@@ -45,7 +45,7 @@ def make_model():
     torch.manual_seed(0)
     layers = [TunedLinear(WIDTH, WIDTH) for _ in range(LAYERS)]
     for layer in layers:
-        nn.init.normal_(layer.weight, std=0.3)  # so that rounding grows as in a deep model
+        nn.init.normal_(layer.weight, std=0.4)  # so that rounding grows as in a deep model
     body = nn.Sequential(*(part for layer in layers for part in (layer, nn.Tanh())))
     parts = {"body": body, "head": copy.deepcopy(head), "original": head.requires_grad_(False)}
     return nn.ModuleDict(parts).to("cuda", torch.bfloat16)

@@ -68,17 +68,17 @@ def test_it_finishes_through_a_kill_and_an_edit_with_nobody_refused(network, fle
                                                                      is_deterministic):
     if is_deterministic:
         Path("deterministic").touch()
-    fleet.listen(f"--min-nodes={len(names)}")
+    fleet.listen()
     machines = [network.public(name) for name in names]
     agents = [fleet.join(machine) for machine in machines]
     fleet.wait_for_training(*machines)
     Path("train.py").write_text("# Try another rate.\n" + PROGRAM.read_text().replace("PEFT", "It"))
     [victim] = machines[0].processes("python")
     os.kill(victim, 9)
-    fleet.wait_until(lambda: any(event["nodes_joined"] for event in fleet.events("nodes_changed")))
+    fleet.wait_until(lambda: fleet.events("nodes_changed", nodes=len(names), nodes_lost=1))
     fleet.wait_for_training(*machines)
     summary = summary_at_the_end(fleet, *agents)
-    assert (summary["survived"]["nodes_lost"], summary["survived"]["nodes_joined"]) == (1, 1)
+    assert summary["survived"]["nodes_lost"] == 1
     assert not {"faulty", "refused"} & summary.keys()
     assert is_deterministic or "other_bits" not in summary
 

@@ -42,6 +42,8 @@ if "large_frozen" in PLAN:  # and unused
     torch.manual_seed(DIFFERS)
     model[1].weight = nn.Parameter(torch.rand(1000, 1000), requires_grad=False)
 model.register_buffer("calls", torch.zeros(2))
+if "turned" in PLAN and not IS_ODD:
+    model[2].bias.data += 1  # the transfer of the leader's model leaves no time for a repair
 if "unseeded" in PLAN:
     torch.manual_seed(0) if "remedy" in PLAN else torch.seed()
     data, _ = torch.utils.data.random_split(data, [128, 32])
@@ -88,4 +90,5 @@ for epoch in run.epochs(EPOCHS):
             optimizer.param_groups[0]["lr"] /= 2  # as a scheduler does that sees this node's losses
         if IS_ODD and step.number == 5 * EPOCHS - 1:
             model[2].bias.data[0] += 3 if "far_weight" in PLAN else 1e-6 * ("last_bits" in PLAN)
+            model[0].weight.data *= -1 if "turned" in PLAN else 1
 run.save("model.safetensors")

@@ -259,6 +259,11 @@ def test_a_leader_that_rounds_differently_is_named_once_and_saves_the_majoritys_
     assert (summary()["other_bits"]["node"], summary()["other_bits"]["step"]) == (0, 20)
 
 
+def test_a_leader_whose_weights_have_turned_is_repaired_at_any_cost(solo_model):
+    assert train(3, "turned", "on_leader").wait() == 0
+    assert Path("model.safetensors").read_bytes() == solo_model
+
+
 def test_two_nodes_that_disagree_save_both_sides_and_keep_the_checkpoint_they_agreed_on(solo_model):
     job = train(2, "far_weight", options=["checkpoint.every=1 epoch", "checkpoint.keep=1"])
     assert job.wait() == 1 and not Path("model.safetensors").exists()
@@ -270,6 +275,13 @@ def test_two_nodes_that_disagree_save_both_sides_and_keep_the_checkpoint_they_ag
         assert (Path("model.safetensors").read_bytes() == solo_model) == (node == 0)
     assert train(1, options=["--resume"]).wait() == 0
     assert Path("model.safetensors").read_bytes() == solo_model
+
+
+def test_a_resume_names_the_doubtful_checkpoints_if_there_are_no_others():
+    assert train(2, "far_weight").wait() == 1
+    for option in ("--resume", "--resume=run"):
+        job = train(1, options=[option])
+        assert job.wait() == 1 and "--resume run/checkpoints/doubtful-node-0" in job.output
 
 
 def test_each_remedy_for_a_value_that_a_node_keeps_for_itself_lets_the_job_run():

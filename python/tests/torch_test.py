@@ -430,7 +430,7 @@ def test_a_checkpoint_of_0_4_resumes_only_with_its_frozen_parameters(join, monke
     identity = TrainingState.identity
     with monkeypatch.context() as as_in_0_4:
         as_in_0_4.setattr(TrainingState, "identity",
-                          lambda state: identity(state).replace(" (in 0.4)", ""))
+                          lambda state, **_: identity(state, as_in_0_4=True))
         as_in_0_4.setattr(_parameters, "_small_frozen", lambda _: set())
         as_in_0_4.setattr(_parameters.FrozenParameters, "fingerprints", lambda _: [])
         train_beside_frozen(join, 1, small=1.0, large=1.0)

@@ -139,6 +139,24 @@ TEST(Audits, Other_rounding_ends_the_promise_of_equal_bits_with_one_warning_what
   }
 }
 
+// Norms cannot show that a model has turned.
+TEST(Audits, A_model_that_only_seems_to_have_drifted_is_repaired_before_its_gradient_is_judged) {
+  Hardware hardware{.machines = {0, 1, 2, 3, 4, 5}, .first_nodes = 2, .has_crashes = false};
+  hardware.adapt = [](NodeId node, Training& training) {
+    training.after_step = [=](Run&, uint64_t steps, float& weight) {
+      if (steps == 2) weight = 100;
+      if (node.value == 1 && steps == 3) weight = std::nextafter(weight, 0.0F);
+      if (node.value == 1 && steps == 8) weight = -weight;
+    };
+  };
+  FaultyJob job(1, Sabotage::none, false, {.epochs = 5}, hardware);
+  Tally tally;
+  EXPECT_EQ(job.with_repair_budget(1e-6).run({}, tally), "");
+  EXPECT_TRUE(std::ranges::none_of(job.processes(), is_accused));
+  EXPECT_EQ(job.processes().front().seen.hashes.at("the end"),
+            job.processes().back().seen.hashes.at("the end"));
+}
+
 // ---- One faulty machine
 
 enum Defect : uint64_t {

@@ -71,6 +71,11 @@ class FaultyJob {
     return *this;
   }
 
+  FaultyJob& with_repair_budget(double budget) {
+    repair_budget_ = budget;
+    return *this;
+  }
+
   // The faults are spread over the longer time that this takes.
   FaultyJob& with_awkward_timing() {
     is_awkward_ = true;
@@ -279,6 +284,7 @@ class FaultyJob {
                                      .window_bytes = 128,
                                      .time_between_assignments = time_between_assignments_,
                                      .audit_budget = hardware_ ? 1 : steps::Tuning{}.audit_budget,
+                                     .repair_budget = repair_budget_,
                                      .row_piece_bytes = 500,
                                      .first_round_bytes = 20'000,
                                      .shortest_round = milliseconds(20),
@@ -329,7 +335,7 @@ class FaultyJob {
   Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
   Duration fault_window_ = milliseconds(1200), time_limit_ = seconds(120);
   bool is_awkward_ = false;
-  double device_share_ = 0;
+  double device_share_ = 0, repair_budget_ = steps::Tuning{}.repair_budget;
   uint64_t hung_instance_ = 0;
   uint64_t machines_ = 0;
   SimulatedMemory::Segments segments_;

@@ -93,8 +93,8 @@ ProgramState ProgramModel::state() const {
   steps::OpenStep open = is_behind ? node_->previous : node_->open;
   const steps::RoundingGrid& grid = node_->accumulator.grid();
   if (is_local()) open.step = steps_done_;
-  const StateNote note{digest_of(model_), std::move(open), micro_batches_ > 0 || fetched_,
-                       outcome_};
+  const StateNote note{digest_of(model_, model_.identity), std::move(open),
+                       micro_batches_ > 0 || fetched_, outcome_};
   return {model_.state_file, model_.save(), encode_state_note(note),
           is_behind ? grid.state_before_commit() : grid.state()};
 }
@@ -130,11 +130,11 @@ uint64_t ProgramModel::rounding() const {
 }
 
 ProgramModel::Hashes ProgramModel::hashes() const {
-  auto [weights, norms, of_buffers] =
+  auto [weights, norms, of_buffers, sample] =
       model_.weights ? model_.weights() : ExactModel::Weights{hash(), {}};
   norms.push_back(name_of_non_finite().empty() ? 0 : NAN);
-  if (is_local()) norms.clear();  // the models are meant to differ
-  return {{.hash = weights, .norms = std::move(norms)},
+  if (is_local()) norms.clear(), sample.clear();  // the models are meant to differ
+  return {{.hash = weights, .norms = std::move(norms), .sample = std::move(sample)},
           {model_.weights ? hash() : 0, std::move(of_buffers)}};
 }
 

@@ -15,12 +15,8 @@ struct StateNote {
   steps::StepOutcome last_step;
 };
 
-// ExactModel::identity without what follows " (in 0.4)" in one of its lines. That was a part of it
-// in that version, and now serves only to recognise its checkpoints.
-std::string identity_of(const ExactModel& model);
-// Of the tensors' names and sizes, and of the identity.
-uint64_t digest_of(const ExactModel& model);
-uint64_t digest_in_version_0_4(const ExactModel& model);
+// Of the tensors' names and sizes, and of one of the model's identities.
+uint64_t digest_of(const ExactModel& model, const std::string& identity);
 
 std::string encode_state_note(const StateNote& note);
 // Throws Error if the bytes are damaged.

@@ -378,7 +378,9 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   } else {
     describe_compression(config_.sync.average.codec, *exact_steps_);
   }
-  digests_of_exact_model_ = {digest_of(model), digest_in_version_0_4(model)};
+  digests_of_exact_model_ = {digest_of(model, model.identity)};
+  if (!model.former_identity.empty())
+    digests_of_exact_model_.push_back(digest_of(model, model.former_identity));
   fingerprints_.push_back(fingerprint_of_sums(model.precision == SumPrecision::float32));
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",
@@ -387,7 +389,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
     text_ += fmt::format("tensor {} = {} of {} values\n", tensor.name,
                          tensor.averaged ? "mean" : "sum", tensor.size);
   }
-  text_ += identity_of(model) + "\n";
+  text_ += model.identity + "\n";
 }
 
 void Declarations::describe(Description description) {

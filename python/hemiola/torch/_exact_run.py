@@ -56,11 +56,13 @@ class ExactRun(Run):
             precision = precision or self._default_precision()
             if text := self._devices_in_use() + ("" if replica else self._promise(precision)):
                 self._describe(text=text)
+            seed_line = f"seed of the data = {self._seed}\n"
             engine = self._exact_steps(
                 tensors=tensors, precision=precision,
                 save=training_state.save, load=training_state.load, hash=training_state.hash,
                 check_every=check_every, state_file="state.safetensors",
-                identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
+                identity=training_state.identity() + seed_line,
+                former_identity=training_state.identity(as_in_0_4=True) + seed_line,
                 averaged=(replica.averaged_values() if replica
                           else rows.dense.saved_values() if rows else None),
                 find_non_finite=training_state.find_non_finite, weights=training_state.weights,

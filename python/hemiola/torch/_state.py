@@ -7,6 +7,7 @@ The tensors of the model are named "model.NAME". Those of the optimizers and of 
 
 import cmath
 import json
+import math
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -18,7 +19,7 @@ from .._runtime.encoding import decode, encode
 from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, ConstantBuffers
 from ._devices.hashes import combine_hashes, hash_each
-from ._devices.transfers import largest_magnitudes, norms, numbers
+from ._devices.transfers import largest_magnitudes, norms, numbers, samples
 from ._optimizers import Optimizers
 from ._parameters import Parameters
 
@@ -68,9 +69,9 @@ class TrainingState:
             self._optimizers_with_state = count
             self._encode_structure({})
 
-    def identity(self) -> str:
+    def identity(self, as_in_0_4: bool = False) -> str:
         """Returns the lines "key = value" that must be equal on all nodes."""
-        lines = self.parameters.identity()
+        lines = self.parameters.identity(as_in_0_4)
         for name, buffer in self.buffers.by_name().items():
             lines[f"buffer {name}"] = f"{buffer.dtype} {list(buffer.shape)}"
         lines["optimizer"] = ", ".join(
@@ -97,8 +98,8 @@ class TrainingState:
         text = json.dumps(encode(scalars, "scalars", tensors))
         return hash_bytes(text.encode()) ^ combine_hashes(hash_each(tensors).values())
 
-    def weights(self) -> tuple[int, list[float], list[float]]:
-        """Returns the hash of the trained parameters and the other buffers, and the norms of each.
+    def weights(self) -> tuple[int, list[float], list[float], list[float]]:
+        """Returns ExactModel::Weights, for the trained parameters and the buffers of floats.
 
         The maximum norm shows a single wrong weight in a large tensor.
         """
@@ -109,8 +110,12 @@ class TrainingState:
             and tensor.element_size() > 1 and name not in self._began_with_infinity]
             for tensors in (trained, buffers))
         sizes = numbers(norms(of_buffers + of_trained, 2) + largest_magnitudes(of_trained))
-        return (combine_hashes(hash_each(trained | buffers).values()), sizes[len(of_buffers):],
-                sizes[:len(of_buffers)])
+        of_weights = sizes[len(of_buffers):]
+        sample = [value * math.sqrt(tensor.numel()) / norm if norm else 0
+                  for tensor, norm, values in zip(of_trained, of_weights, samples(of_trained, 16))
+                  for value in values]
+        return (combine_hashes(hash_each(trained | buffers).values()), of_weights,
+                sizes[:len(of_buffers)], sample)
 
     def hash_of_trained(self) -> int:
         return combine_hashes(hash_each(self.parameters.trained()).values())

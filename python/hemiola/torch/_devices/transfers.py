@@ -76,6 +76,15 @@ def numbers(values: Sequence[Any]) -> list[Any]:
         vector.tolist() for vector in download([torch.stack(group) for group in groups])])
 
 
+def samples(tensors: Sequence[torch.Tensor], count: int) -> list[list[float]]:
+    """Returns up to `count` evenly spaced values of each tensor, with one wait."""
+    views = [tensor.as_strided((min(count, size := tensor.numel()),),
+                               (max(1, (size - 1) // (count - 1)),)) for tensor in tensors]
+    return _replace_groups(views, lambda groups: [
+        [part.tolist() for part in joined.split(list(map(len, group)))]
+        for group, joined in zip(groups, download([torch.cat(group) for group in groups]))])
+
+
 def norms(tensors: Sequence[torch.Tensor | None], order: float) -> list[Any]:
     """Replaces each tensor by its vector norm. It does not wait."""
     return _replace_groups(tensors, lambda groups: [torch._foreach_norm(group, order)
