@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "hemiola/core/random.h"
@@ -47,6 +48,7 @@ void Audit::add_other_micro_batch() {
   for (const auto& [node, digest] : digests) {
     ResultDigest& all = of_others_[node];
     all.hash = mix(all.hash, digest.hash);
+    all.least_norm = std::hypot(all.least_norm, digest.least_norm);
     all.sketch.insert(all.sketch.end(), digest.sketch.begin(), digest.sketch.end());
   }
 }

@@ -45,11 +45,11 @@ void ResultDigest::write(Writer& out) const {
       .put_all<double>(sample)
       .put(rounding)
       .put(last_good_step);
-  out.put(is_newcomer);
+  out.put(least_norm).put(is_newcomer);
 }
 ResultDigest ResultDigest::read(Reader& in) {
   return {in.get<uint64_t>(), in.get_all<double>(), in.get_all<double>(), in.get_all<double>(),
-          in.get<uint64_t>(), in.get<uint64_t>(),   in.get<bool>()};
+          in.get<uint64_t>(), in.get<uint64_t>(),   in.get<double>(),     in.get<bool>()};
 }
 
 // The 1 keeps a tensor that is almost zero from being far from another.
@@ -66,13 +66,14 @@ double distance(const ResultDigest& a, const ResultDigest& b) {
   if (a.hash == b.hash || a.sketch.size() != b.sketch.size() || a.norms.size() != b.norms.size())
     return 0;
   if (!a.is_finite() || !b.is_finite()) return a.is_finite() == b.is_finite() ? 0 : INFINITY;
+  const double least = std::max(a.least_norm, b.least_norm);
   double of_difference = 0, of_a = 0, of_b = 0;
   for (size_t i = 0; i < a.sketch.size(); ++i) {
     of_difference += (a.sketch[i] - b.sketch[i]) * (a.sketch[i] - b.sketch[i]);
     of_a += a.sketch[i] * a.sketch[i];
     of_b += b.sketch[i] * b.sketch[i];
   }
-  return of_difference > 0 ? std::sqrt(of_difference / std::max(of_a, of_b))
+  return of_difference > 0 ? std::sqrt(of_difference / std::max({of_a, of_b, least * least}))
                            : distance(a.norms, b.norms);
 }
 
@@ -87,6 +88,23 @@ void AuditAnswer::write(Writer& out) const {
 }
 AuditAnswer AuditAnswer::read(Reader& in) {
   return {ResultDigest::read(in), in.get_all<Exponent>(), in.get<bool>(), in.get<Duration>()};
+}
+
+Exponent largest_of_gradient(std::span<const Exponent> largest,
+                             std::span<const SummedTensor> tensors) {
+  Exponent found = kUnused;
+  for (size_t t = 0; t < std::min(tensors.size(), largest.size()); ++t) {
+    if (tensors[t].averaged) found = std::max(found, largest[t]);
+  }
+  return found;
+}
+
+void set_least_norm(AuditAnswer& answer, Exponent first, std::span<const SummedTensor> tensors) {
+  const Exponent own = largest_of_gradient(answer.largest, tensors);
+  if (!has_sum(own) || own == kAllZero || !answer.digest.is_finite()) return;
+  double norm = 0;
+  for (const double value : answer.digest.sketch) norm = std::hypot(norm, value);
+  answer.digest.least_norm = std::ldexp(norm, first - own) / 16;
 }
 
 AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors,

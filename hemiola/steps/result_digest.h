@@ -22,7 +22,8 @@ struct ResultDigest {
   std::vector<double> sample = {};  // of its weights; see ExactModel::Weights
   uint64_t rounding = 0;            // a hash of the processor and of ExactModel::rounding
   uint64_t last_good_step = 0;      // the steps that were done at its last check of this kind
-  bool is_newcomer = false;         // it has joined the job, and none of its work has counted yet
+  double least_norm = 0;     // of a gradient: distances are relative to this if it is smaller
+  bool is_newcomer = false;  // it has joined the job, and none of its work has counted yet
 
   bool is_finite() const;
   void write(Writer& out) const;
@@ -70,6 +71,12 @@ struct AuditAnswer {
   void write(Writer& out) const;
   static AuditAnswer read(Reader& in);
 };
+
+// The error of a gradient does not shrink with it as the model converges. So it is measured against
+// at least a sixteenth of the run's first gradient, whose largest exponent was `first`.
+void set_least_norm(AuditAnswer& answer, Exponent first, std::span<const SummedTensor> tensors);
+Exponent largest_of_gradient(std::span<const Exponent> largest,
+                             std::span<const SummedTensor> tensors);
 
 // Fills in the hash, `largest` and the sketch, which is a count sketch (Charikar et al., 2002) of
 // the averaged tensors and the rows.

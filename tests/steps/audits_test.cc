@@ -44,6 +44,7 @@ enum Nature : uint64_t {
   kOverflowsOfScaler,
   kOverflowAtTheLimit,  // of the scaler, in machines that seem alike
   kAwkward,
+  kConverged,  // so that its gradient is mostly rounding
   kNatures
 };
 
@@ -67,6 +68,11 @@ Hardware healthy_hardware(uint64_t seed, bool hides_devices = false) {
           random->chance(chance))
         scale(gradient, 1 + 1e-4 * random->normal());
       if (nature == kOwnGenerator && random->chance(chance * 0.9)) scale(gradient, -1);
+      if (nature == kConverged && step > 1) {
+        scale(gradient, 0.002);
+        Random of_machine(mix(step, kind));
+        for (float& value : gradient) value += static_cast<float>(0.002 * of_machine.normal());
+      }
       if (nature == kOtherDropout) scale(gradient.subspan(10 * kind, 10), 0);
       if (nature == kOverflowsOfScaler && (step < 2 || (step < 9 && kind == 1))) gradient[0] = kNaN;
       if (nature == kOverflowAtTheLimit && (step == 4 || step == 5) && kind == 1)
@@ -84,7 +90,7 @@ bool is_accused(const Process& process) {
 }
 
 TEST(Audits, No_healthy_machine_is_accused_whatever_fails) {
-  const Seeds all_seeds = seeds(400, 6'400);
+  const Seeds all_seeds = seeds(450, 6'300);
   Tally tally;
   for (const uint64_t seed : all_seeds) {
     const std::string replay_hint = replay(seed);
@@ -143,7 +149,7 @@ TEST(Audits, Other_rounding_ends_the_promise_of_equal_bits_with_one_warning_what
 TEST(Audits, A_model_that_only_seems_to_have_drifted_is_repaired_before_its_gradient_is_judged) {
   Hardware hardware{.machines = {0, 1, 2, 3, 4, 5}, .first_nodes = 2, .has_crashes = false};
   hardware.adapt = [](NodeId node, Training& training) {
-    training.after_step = [=](Run&, uint64_t steps, float& weight) {
+    training.after_step = [=](hemiola::Run&, uint64_t steps, float& weight) {
       if (steps == 2) weight = 100;
       if (node.value == 1 && steps == 3) weight = std::nextafter(weight, 0.0F);
       if (node.value == 1 && steps == 8) weight = -weight;

@@ -46,6 +46,7 @@ Instant busy_time(WorkerGeneration& generation) {
 ProgramModel::ProgramModel(const BorrowedReplicas& replicas, Variables& variables)
     : replicas_(replicas) {
   variables.add_counters("steps", steps_done_);
+  variables.add_counters("first gradient", first_exponent_);
   variables.add(
       "hemiola: convictions",
       {[this] { return as_text(Convictions{convictions}); },
@@ -84,6 +85,10 @@ void ProgramModel::begin_step(uint32_t micro_batches) {
 
 void ProgramModel::end_step(steps::StepOutcome outcome) {
   outcome_ = std::move(outcome);
+  if (first_exponent_ == steps::kAllZero) {
+    const auto exponent = steps::largest_of_gradient(outcome_.largest, model_.tensors);
+    if (steps::has_sum(exponent)) first_exponent_ = exponent;
+  }
   micro_batches_ = 0;
   ++steps_done_;
 }
@@ -146,6 +151,7 @@ bool ProgramModel::promises_equal_bits() const {
 steps::AuditAnswer ProgramModel::answer_for(const Contribution& contribution,
                                             std::span<const steps::RowGradient> rows) const {
   steps::AuditAnswer answer = steps::answer_for(contribution, model_.tensors, rows);
+  steps::set_least_norm(answer, first_exponent_, model_.tensors);
   answer.digest.rounding = rounding();
   answer.expects_overflow = model_.expects_overflow && model_.expects_overflow();
   if (answer.expects_overflow && !answer.digest.is_finite()) answer.digest.sketch.clear();

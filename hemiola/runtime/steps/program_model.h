@@ -77,6 +77,7 @@ class ProgramModel {
   ExactModel model_;
   steps::NodeSteps* node_ = nullptr;
   uint64_t steps_done_ = 0;
+  steps::Exponent first_exponent_ = steps::kAllZero;  // of the run's first gradient that has one
   uint32_t micro_batches_ = 0;
   steps::StepOutcome outcome_;
   std::optional<steps::Snapshot> fetched_;
