@@ -205,7 +205,11 @@ std::optional<End> Coordinator::refusal_of(const Member& member, const DataFinge
   End refused{false, member.instance, judge_data(member.node, data, options_.self, own->second),
               false, ErrorCode::differs};
   const bool has_same_model = refused.reason.empty();
-  if (const Fingerprint* other = first_difference(own->second.fingerprints, data.fingerprints)) {
+  Fingerprints compared = own->second.fingerprints;
+  if (options_.restarts_from_checkpoint && !membership_.begun &&
+      member.node.value < options_.nodes && phase_ != Phase::running)
+    std::erase_if(compared, [](const auto& one) { return one.kind == Fingerprint::Kind::code; });
+  if (const Fingerprint* other = first_difference(compared, data.fingerprints)) {
     const Member self{options_.self, options_.address};
     const std::string text = difference_text(*other, member.description(), self.description());
     const bool is_code = other->kind == Fingerprint::Kind::code;

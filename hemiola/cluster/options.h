@@ -90,6 +90,9 @@ struct ClusterOptions {
   bool has_steps = false, admits_all = false;
   // A node with other fingerprints or results only causes a warning.
   bool warns_of_mismatch = false;
+  // The first nodes compare their code with the checkpoint's, because the leader's may be wrong
+  // too.
+  bool restarts_from_checkpoint = false;
   // Nodes join a running job only through the call AdmitNodes.
   bool admits_on_request = false;
   // How long a blocked job waits for the membership store, for a quorum, or for space on a disk.

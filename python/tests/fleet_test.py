@@ -422,6 +422,19 @@ def test_a_machine_that_waits_for_a_module_neither_begins_the_job_anew_nor_block
     fleet.finish(*agents)
 
 
+def test_a_restart_blames_the_machine_whose_module_was_edited_even_if_it_leads(network, fleet):
+    a, b = network.public("a"), network.public("b")
+    write_module("FACTOR = 2", a, b)
+    fleet.listen("--min-nodes=2")
+    fleet.join(a)
+    fleet.wait_until(lambda: "a has connected" in log_of(fleet.home))
+    fleet.add(b)
+    write_module("FACTOR = 1", a)
+    a.kill("python")
+    wait_until(lambda: "on a differs" in log_of(fleet.home) or is_waiting(b))
+    assert not is_waiting(b) and "on b differs" not in log_of(fleet.home)
+
+
 def test_machines_with_an_old_module_wait_until_it_is_updated_they_leave_or_the_job_ends(
         network, fleet):
     a, *old = map(network.public, ["a", "updated", "leaves", "stays"])

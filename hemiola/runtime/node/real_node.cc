@@ -184,6 +184,7 @@ void RealNode::connect() {
   cluster.job_summary = shared_settings_text(config);
   cluster.replacement_time = kShortestReplacementTime;
   cluster.loads_data_first = true;
+  cluster.restarts_from_checkpoint = setup_.flags.resumes_own_checkpoint;
   cluster.run = encode_run_identity(setup_.flags);
 
   auto core = std::make_unique<NodeCore>(place_.self);
