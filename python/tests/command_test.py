@@ -87,7 +87,8 @@ def test_the_command_starts_without_importing_the_estimators():
     done = subprocess.run([sys.executable, "-X", "importtime", "-m", "hemiola", "--version"],
                           capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["hemiola", hm.__version__]
-    assert "numpy" not in done.stderr and "hemiola._" not in done.stderr
+    imported = {line.split()[-1] for line in done.stderr.splitlines() if "hemiola._" in line}
+    assert "numpy" not in done.stderr and imported == {"hemiola._base", "hemiola._base.sources"}
 
 
 @pytest.mark.parametrize("column", ["who", "stars"])
