@@ -599,10 +599,10 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
   if (is_news && roster_.has(status.machine))
     notice(roster_.label_of(status.machine) + " has connected");
   if (is_faulty) {
-    roster_.refuse(
-        status.machine,
-        "it has computed wrongly in this run; when it is repaired, delete its line from " +
-            files_->faulty_file());
+    roster_.refuse(status.machine,
+                   "a machine with its host name and address has computed wrongly in this run; if "
+                   "that is another one, or has been repaired, delete its line from " +
+                       files_->faulty_file());
   }
   has_news_ = true;
 } catch (const Error& error) {

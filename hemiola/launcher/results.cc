@@ -115,7 +115,13 @@ IncomingFiles::Place Results::place_for_doubtful(const std::string& name, Manife
   const uint32_t number = manifest.sequence = next_sequence(folder);
   const std::string path = folder + "/" + checkpoint_name(number);
   refuse_special_file(path);
-  return {path, to_json(manifest), checkpoints_, [=] { remove_old(folder, number, 1, disk()); }};
+  const auto on_arrival = [=] {
+    remove_old(folder, number, 1, disk());
+    print_notice(
+        "a doubtful checkpoint has arrived; to go on from there, start a new run with --resume " +
+        folder);
+  };
+  return {path, to_json(manifest), checkpoints_, on_arrival};
 }
 
 std::optional<Manifest> Results::newest_checkpoint() const {

@@ -269,7 +269,7 @@ def test_two_nodes_that_disagree_save_both_sides_and_keep_the_checkpoint_they_ag
     assert job.wait() == 1 and not Path("model.safetensors").exists()
     assert job.events("run_failed")[0]["code"] == "disputed"
     for node in (0, 1):
-        assert f"--resume RUN/checkpoints/doubtful-node-{node}" in job.output
+        assert f"--resume run/checkpoints/doubtful-node-{node}" in job.output
         resumed = Job(PROGRAM, nodes=1, options=[f"--resume=run/checkpoints/doubtful-node-{node}"])
         assert resumed.wait() == 0
         assert (Path("model.safetensors").read_bytes() == solo_model) == (node == 0)

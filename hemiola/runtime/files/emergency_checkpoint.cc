@@ -10,8 +10,10 @@
 #include <thread>
 #include <utility>
 
+#include "hemiola/control/run_identity.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/storage/survivor_rows.h"
+#include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
@@ -143,10 +145,12 @@ void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& sel
   const std::string folder = checkpoints.folder() + "/" + name;
   write_program(folder, checkpoints.base_manifest(), position, records, model);
   remove_old(folder, next_sequence(folder) - 1, 1, disk());
-  events.log(Level::warning,
-             fmt::format("{} has saved its state after {} steps as doubtful; to go on from there, "
-                         "start a new run, in another folder, with --resume RUN/checkpoints/{}",
-                         self.description(), model.steps_done(), name));
+  std::string text = fmt::format("{} has saved its state after {} steps as {}", self.description(),
+                                 model.steps_done(), name);
+  // The launcher names the folder of one that is uploaded.
+  if (!is_machines_copy(folder_of(checkpoints.folder())))
+    text += "; to go on from there, start a new run with --resume " + folder;
+  events.log(Level::warning, text);
 } catch (const std::exception& error) {
   events.log(Level::warning, std::string("cannot write a doubtful checkpoint: ") + error.what());
 }
