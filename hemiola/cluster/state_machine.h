@@ -66,6 +66,8 @@ struct BlockedJob {
 struct NodeLink {
   // The node has joined a running job and has no complete copy of its part of the model yet.
   std::function<bool()> lacks_model = [] { return false; };
+  // Parts of the model are spread over the members.
+  std::function<bool()> spreads_rows = [] { return true; };
   // The node is being sent the model, and has nothing that the others lack.
   std::function<bool()> only_receives = [] { return false; };
   std::function<std::vector<WorkerSample>()> workers = [] { return std::vector<WorkerSample>(); };
@@ -231,6 +233,7 @@ class ClusterStateMachine : public StateMachine {
   void review_links(Instant now, Outbox& out);
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
+  Holding holding() const;
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
                         Outbox& out);
   std::string why_blocked(Instant now) const;

@@ -78,10 +78,16 @@ void ClusterStateMachine::review_links(Instant now, Outbox& out) {
     if (coordinates()) coordinator_->hold_membership();
     send_heartbeats(now, out);
   }
-  const bool has_state = !membership_.begun || (calls_.knows_of_work() && !node_.lacks_model());
-  if (const auto survivors = link_monitor_.decide(review.own, has_state, now)) {
+  if (const auto survivors = link_monitor_.decide(review.own, holding(), now)) {
     act_on_roll_call(*survivors, review.own, now, out);
   }
+}
+
+Holding ClusterStateMachine::holding() const {
+  if (!membership_.begun && phase_ != Phase::running) return Holding::share;
+  if (!calls_.knows_of_work() || node_.lacks_model())
+    return membership_.begun ? Holding::nothing : Holding::share;
+  return node_.spreads_rows() ? Holding::share : Holding::everything;
 }
 
 // Informs the nodes that must know at once: the peers whose links have changed, and the node that
@@ -103,7 +109,9 @@ void ClusterStateMachine::end_roll_call(Instant now, Outbox& out) {
 
 void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const LinkReport& own,
                                            Instant now, Outbox& out) {
-  if (!survivors.has_quorum()) {
+  // After a proposal only a new membership lets the job go on, even if the links recover. So a
+  // minority makes none that cannot be stored.
+  if (!survivors.may_continue() || (!survivors.has_quorum() && store_.unreachable_since())) {
     if (coordinates()) coordinator_->hold_membership();
     return;
   }

@@ -258,6 +258,7 @@ void Roster::on_outage_end(MachineId machine, Instant now) {
   if (!runs_member(machine)) return;
   if (now >= recovered_at_) recovers_since_ = now;
   recovered_at_ = now + kRecovery;
+  awaits_returns_until_ = recovered_at_ + kSuspension;
 }
 
 // The proposer repeats a proposal that is ignored, unless its links have recovered by then.
@@ -293,7 +294,7 @@ bool Roster::evicts_majority(const Membership& next, Instant now) const {
     if (next.has(NodeId{node}, state.instance)) {
       ++staying;
     } else if (state.report.advanced && state.ending() == Ending::none && !state.suspended) {
-      evicted += now - machines_.at(p.machine).last_heard < kOutage;
+      evicted += now < awaits_returns_until_ || now - machines_.at(p.machine).last_heard < kOutage;
     }
   }
   return evicted > staying;

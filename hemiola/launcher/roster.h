@@ -8,7 +8,8 @@
 //    may still reach each other, and remove it if they do not. Its nodes are then free for others.
 //  - Just after an outage no running process is removed, because its links may have been relayed.
 //  - A minority of the members may remove the others only if the launcher does not hear those
-//    either, or if they have not acted within the silence limit.
+//    either, or if they have not acted within the silence limit. After an outage it first gives
+//    them time to return too.
 //  - A slot whose processes soon fail three times in the same way is set aside, unless the same
 //    happens wherever the job is running. One whose process differs or is convicted is set aside
 //    at once, unless it waits for its code to be restored. A machine without other slots is then
@@ -179,6 +180,7 @@ class Roster {
   Instant hears_since_;                    // some machine has been heard all the time since
   bool has_waited_ = false;                // that has been so for the silence limit
   Instant recovers_since_, recovered_at_;  // from the latest series of outages
+  Instant awaits_returns_until_;  // of the other machines that the same outage may have hit
   std::map<MachineId, Machine> machines_;
   std::vector<MachineStatus> gone_;  // the latest ones
   std::vector<std::string> notices_;

@@ -460,7 +460,12 @@ void report(Roster& roster, const Status& status) {
 }
 
 TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_them_either) {
-  for (const bool is_heard : {false, true}) {
+  struct Case {
+    int small_is_heard_from, big_is_heard_from, accepted_at;
+  };
+  constexpr int kNever = 100;
+  for (const auto [small_from, big_from, accepted_at] :
+       {Case{1, kNever, 5}, Case{1, 1, 35}, Case{4, kNever, 19}, Case{4, 14, 39}}) {
     Status small{.machine = 1, .probes = {{2, true}}}, big{.machine = 2, .slots = 2};
     Roster roster({}, kSilenceLimit, {});
     report(roster, small), report(roster, big);
@@ -476,13 +481,13 @@ TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_
     }
     report(roster, small), report(roster, big);
     roster.on_proposal({1, Generation{0}, all}, {});
-    for (int second = 1; second <= 40; ++second) {
+    for (int second = 1; second <= 60; ++second) {
       const Instant now = Instant{} + seconds(second);
-      roster.on_heard(1, now);
-      if (is_heard) roster.on_heard(2, now);
+      if (second >= small_from) roster.on_heard(1, now);
+      if (second >= big_from) roster.on_heard(2, now);
       if (second < 5) continue;
       roster.on_proposal({1, Generation{1}, {Generation{2}, {all.members[0]}}}, now);
-      EXPECT_EQ(roster.membership().nodes(), is_heard && second < 35 ? 3u : 1u) << second;
+      EXPECT_EQ(roster.membership().nodes(), second < accepted_at ? 3u : 1u) << second;
     }
   }
 }

@@ -38,6 +38,10 @@ Fault store_outage(Instant at, Duration span) {
   return {Fault::Kind::store_outage, at, NodeId{0}, NodeId{0}, span};
 }
 
+Fault cut_from_store(Instant at, NodeId node, Duration span) {
+  return {Fault::Kind::cut_from_store, at, node, node, span};
+}
+
 Fault store_data_loss(Instant at) {
   return {Fault::Kind::store_data_loss, at, NodeId{0}, NodeId{0}};
 }
@@ -45,10 +49,10 @@ Fault store_data_loss(Instant at) {
 Fault leave(Instant at, NodeId node) { return {Fault::Kind::leave, at, node, node}; }
 
 const char* plural_of(Fault::Kind kind) {
-  static constexpr const char* kNames[] = {"lost links",      "one-way cuts",  "clogged links",
-                                           "freezes",         "thaws",         "slow nodes",
-                                           "killed nodes",    "restarts",      "store outages",
-                                           "half-open links", "leaving nodes", "lost memberships"};
+  static constexpr const char* kNames[] = {
+      "lost links",    "one-way cuts",     "clogged links",      "freezes",       "thaws",
+      "slow nodes",    "killed nodes",     "restarts",           "store outages", "half-open links",
+      "leaving nodes", "lost memberships", "cuts from the store"};
   return kNames[static_cast<size_t>(kind)];
 }
 
@@ -57,9 +61,10 @@ Fault half_open(Instant at, NodeId a, NodeId b, Duration span) {
 }
 
 std::string to_string(const Fault& fault) {
-  static constexpr const char* kNames[] = {"drop link",    "cut",       "clog",  "freeze",
-                                           "thaw",         "slow",      "kill",  "restart",
-                                           "store outage", "half open", "leave", "store data loss"};
+  static constexpr const char* kNames[] = {"drop link",     "cut",       "clog",  "freeze",
+                                           "thaw",          "slow",      "kill",  "restart",
+                                           "store outage",  "half open", "leave", "store data loss",
+                                           "cut from store"};
   const auto kind = static_cast<size_t>(fault.kind);
   const bool is_link_fault = involves_two_nodes(fault.kind);
   const bool is_store_fault =

@@ -23,7 +23,8 @@ struct Fault {
     store_outage,
     half_open,
     leave,
-    store_data_loss
+    store_data_loss,
+    cut_from_store
   };
 
   Kind kind{};
@@ -59,6 +60,8 @@ Fault restart(Instant at, NodeId node);
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
 // The membership store does not answer during the span, and proposals are lost.
 Fault store_outage(Instant at, Duration span);
+// Likewise for one node, which the store does not hear either.
+Fault cut_from_store(Instant at, NodeId node, Duration span);
 
 // The membership store loses the membership, as if there had never been one.
 Fault store_data_loss(Instant at);

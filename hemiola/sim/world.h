@@ -54,6 +54,9 @@ struct WorldOptions {
   // Simulates an external membership store.
   bool membership_store = false;
   bool store_accepts_all = false;  // a negative control
+  // Like the launcher (launcher/roster.h), the store ignores a minority's proposals to remove the
+  // others for this long, if it hears those.
+  Duration store_prefers_majority_for = seconds(30);
   // Creates the NodeCore and the workers' code of a restarted node.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
       create_process;
@@ -195,6 +198,7 @@ class World {
     int64_t frozen_ns = 0;  // the total length of earlier freezes
     // The slots of the `resume` events that became due during the freeze, and their due times.
     std::vector<std::pair<uint32_t, Instant>> stalled;
+    Instant cut_from_store_until;
     Instant slow_until;
     double slow_factor = 1;
   };
@@ -238,6 +242,7 @@ class World {
   void report_if_workers_stopped(NodeId id);
   bool is_stale(const Record& record);  // a call or timer that is outdated; see Record::age
   void ask_store(const Record& record);
+  bool evicts_majority(const Membership& next);
   void notify_of_store(NodeId id);  // schedules a `stored` event for the node
   void update_outcome(const JobOver& over);
   void end_job(NodeId id, const JobOver& over);
@@ -289,6 +294,7 @@ class World {
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Membership stored_;                             // in the membership store
   Instant store_outage_until_;
+  std::optional<Instant> minority_since_;  // its first proposal under `stored_`
   Outbox out_;
   uint64_t events_ = 0;
   uint64_t popped_ = 0;  // events taken from the queue

@@ -282,6 +282,10 @@ void World::apply(const Fault& fault) {
         if (!gone(id)) push(now_, {.type = EventType::store_lost, .node = id});
       }
       return push(end, {.type = EventType::ask_store});
+    case Fault::Kind::cut_from_store:
+      node(fault.a).cut_from_store_until = std::max(node(fault.a).cut_from_store_until, end);
+      if (!gone(fault.a)) push(now_, {.type = EventType::store_lost, .node = fault.a});
+      return push(end, {.type = EventType::ask_store});
     case Fault::Kind::store_data_loss:
       stored_ = Membership{};
       return push(now_, {.type = EventType::ask_store});

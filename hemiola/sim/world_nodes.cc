@@ -299,7 +299,7 @@ void World::complete(NodeId id, Call& call, Instant at) {
 // ---- the membership store
 
 void World::notify_of_store(NodeId id) {
-  if (gone(id)) return;
+  if (gone(id) || now_ < node(id).cut_from_store_until) return;
   push(now_ + network_->up_to(options_.network.detection_delay),
        {.type = EventType::stored, .node = id});
 }
@@ -311,15 +311,34 @@ void World::ask_store(const Record& record) {
     for (NodeId id{0}; !is_unavailable && id.value < nodes_.size(); ++id.value) notify_of_store(id);
     return;
   }
-  if (is_unavailable) {
+  if (is_unavailable || now_ < node(record.node).cut_from_store_until) {
     push(now_ + options_.network.detection_delay,
          {.type = EventType::store_lost, .node = record.node});
     return;
   }
   const bool is_outdated = record.proposal->after != stored_.generation;
   if (is_outdated && !options_.store_accepts_all) return notify_of_store(record.node);
+  if (evicts_majority(record.proposal->membership) && !options_.store_accepts_all) {
+    if (!minority_since_) minority_since_ = now_;
+    if (now_ - *minority_since_ < options_.store_prefers_majority_for) return;
+  }
+  minority_since_.reset();
   stored_ = record.proposal->membership;
   for (NodeId id{0}; id.value < nodes_.size(); ++id.value) notify_of_store(id);
+}
+
+bool World::evicts_majority(const Membership& next) {
+  size_t staying = 0, evicted = 0;
+  for (const Member& m : stored_.members) {
+    if (next.has(m.node, m.instance)) {
+      ++staying;
+    } else if (m.node.value < nodes_.size() && !gone(m.node)) {
+      const Node& state = node(m.node);
+      evicted += state.started && state.self.instance == m.instance && !state.frozen &&
+                 now_ >= state.cut_from_store_until;
+    }
+  }
+  return evicted > staying;
 }
 
 void World::resume(uint32_t slot) {

@@ -284,9 +284,11 @@ void TrialRun::advance_total_failure() {
 
 // A new membership keeps at least half of the members that are running and have trained. A
 // partition that resets connections looks like crashes, so in that case a minority may continue.
-// partition_test.cc checks that it does not if a majority could.
+// partition_test.cc checks that it does not if a majority could. A job without tables needs no
+// quorum (tests/steps/minority_test.cc).
 void TrialRun::require_quorum(const Membership& before, const Membership& after) {
   if (trial_.partition && trial_.partition->symptom == sim::Partition::Symptom::reset) return;
+  if (trial_.averages()) return;
   size_t kept = 0, dropped = 0;
   for (const Member& m : before.members) {
     const WatchedProcess& process = *watch_.processes()[m.instance - 1];
@@ -474,6 +476,8 @@ Outcome TrialRun::run() {
   world_options.hashes_messages = false;
   world_options.membership_store = true;
   world_options.store_accepts_all = trial_.store_accepts_all;
+  // The store must not hide a side that ignores the quorum.
+  if (trial_.partition) world_options.store_prefers_majority_for = {};
   world_options.create_process = [this](NodeId node) { return create_process(node); };
   world_options.after_event = [this] { after_event(); };
   world_options.computer.spread = 0.2;

@@ -80,8 +80,8 @@ void LinkMonitor::end_roll_call() {
   why_no_quorum_.clear();
 }
 
-std::optional<Survivors> LinkMonitor::decide(const LinkReport& own, bool has_state, Instant now) {
-  auto survivors = roll_call_->decide(own, has_state, now);
+std::optional<Survivors> LinkMonitor::decide(const LinkReport& own, Holding holding, Instant now) {
+  auto survivors = roll_call_->decide(own, holding, now);
   if (!survivors) return survivors;
   why_no_quorum_.clear();
   if (!survivors->has_quorum()) {

@@ -49,7 +49,7 @@ class LinkMonitor {
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
   // See RollCall::decide(). `own` is from review(). REQUIRES: holds_roll_call().
-  std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
+  std::optional<Survivors> decide(const LinkReport& own, Holding holding, Instant now);
   // Returns a log message for each node that `survivors` leaves out, which says why it is removed.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
                                             const LinkReport& own) const;

@@ -64,7 +64,8 @@ void RollCall::take_answer(NodeId from, uint64_t heartbeat) {
   if (heartbeat >= first_heartbeat_) answered_.insert(from);
 }
 
-std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state, Instant now) {
+std::optional<Survivors> RollCall::decide(const LinkReport& own, Holding holding, Instant now) {
+  const bool has_state = holding != Holding::nothing;
   const auto known = gather(own, has_state);
   if (!known) return std::nullopt;
   const Connectivity* before = last_choice_ ? &last_choice_->first : nullptr;
@@ -74,6 +75,8 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
     last_choice_ = {*known, choose_survivors(membership_, *known)};
   }
   Survivors survivors = last_choice_->second;
+  if (holding == Holding::everything)
+    survivors.needs_quorum = survivors.waiting_may_save_rows = false;
   if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.possibly_running = 0;
   if (!survivors.only_unreachable_removed && has_link_being_opened(*known) &&
       options_.sabotage != ClusterSabotage::never_opens_all) {
@@ -126,10 +129,11 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& 
     return !was_lost_by(links_, m.node, LossCause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
-  if (survivors.has_quorum()) {
+  if (survivors.may_continue()) {
     Duration wait;
     if (survivors.waiting_may_save_rows) wait = wait + kWaitBeforeLosingRows;
-    if (2 * survivors.staying < not_replaced) wait = wait + kWaitForOtherSide;
+    if (!survivors.has_quorum() || 2 * survivors.staying < not_replaced)
+      wait = wait + kWaitForOtherSide;
     if (!has_state) wait = wait + kWaitForOtherSide;
     if (wait > Duration{}) return wait;
   }

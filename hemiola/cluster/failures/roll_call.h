@@ -17,8 +17,8 @@
 //    because those may show which end is at fault.
 //  - It waits 10 s if that may save rows (Survivors::waiting_may_save_rows).
 //  - Members that closed or refused their connections do not count towards the quorum, but a
-//    firewall looks the same. A side that needs this for its quorum therefore waits 3 s, so that
-//    they can propose first.
+//    firewall looks the same. A side that needs this for its quorum, or has none, therefore waits
+//    3 s, so that the others can propose first.
 //  - A caller without the model waits 3 s too, or it might remove the model's only holder.
 //
 // The waiting times of the last three rules add up.
@@ -32,6 +32,13 @@
 #include "hemiola/cluster/failures/survivors.h"
 
 namespace hemiola {
+
+// How much of the job's state the caller has.
+enum class Holding : uint8_t {
+  nothing,    // it lacks the model, or does not know how far the job has trained
+  share,      // other members may have rows that it lacks, or training has not begun
+  everything  // the job loses nothing with the others
+};
 
 // A roll call lasts until all links work again, a more senior node can be reached again, or the
 // membership changes. The constructor's arguments must outlive it.
@@ -47,9 +54,8 @@ class RollCall {
   void take_answer(NodeId from, uint64_t heartbeat);
 
   // Returns which members to remove, or nullopt if it is too early to decide. The remaining members
-  // may lack a quorum. `own` is the current LinkReport of this node, the caller. `has_state`: the
-  // caller has the model and knows how far the job has trained, or training has not begun.
-  std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
+  // may lack a quorum. `own` is the current LinkReport of this node, the caller.
+  std::optional<Survivors> decide(const LinkReport& own, Holding holding, Instant now);
 
  private:
   // Combines the reports of all members; nullopt while one has neither answered nor failed.

@@ -26,9 +26,9 @@ class RollCallTest : public testing::Test {
   }
   std::string result(Duration after = {}) {
     now_ = now_ + after;
-    const auto survivors = roll_call_.decide(links_.report(membership_, now_), has_state_, now_);
+    const auto survivors = roll_call_.decide(links_.report(membership_, now_), holding_, now_);
     if (!survivors) return "undecided";
-    if (!survivors->has_quorum()) return "no quorum";
+    if (!survivors->may_continue()) return "no quorum";
     std::string text = "without";
     for (const NodeId node : survivors->removed) text += " " + std::to_string(node.value);
     return text;
@@ -41,7 +41,7 @@ class RollCallTest : public testing::Test {
   RollCall roll_call_{options_, membership_, links_};
   Instant now_;
   uint64_t heartbeat_ = 0;
-  bool has_state_ = true;
+  Holding holding_ = Holding::share;
 };
 
 TEST_F(RollCallTest, A_crashed_node_is_removed_as_soon_as_all_others_confirm_it) {
@@ -60,7 +60,7 @@ TEST_F(RollCallTest, A_node_that_others_still_reach_is_removed_only_after_a_whil
 }
 
 TEST_F(RollCallTest, A_node_without_the_model_gives_the_others_time_to_propose_first) {
-  has_state_ = false;
+  holding_ = Holding::nothing;
   lose(3, Cause::silent);
   answer(1, {3}), answer(2, {3});
   EXPECT_EQ(result(), "undecided");
@@ -110,6 +110,14 @@ TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::silent);
   EXPECT_EQ(result(), "no quorum");
   EXPECT_TRUE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
+}
+
+TEST_F(RollCallTest, A_node_with_all_of_the_state_needs_no_quorum_but_lets_others_propose_first) {
+  holding_ = Holding::everything;
+  for (const uint32_t node : {1, 2, 3}) lose(node, Cause::silent);
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(seconds(2)), "undecided");
+  EXPECT_EQ(result(seconds(1)), "without 1 2 3");
 }
 
 TEST_F(RollCallTest, The_only_survivor_of_crashes_continues_after_others_had_time_to_propose) {

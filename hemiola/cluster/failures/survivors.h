@@ -19,6 +19,7 @@
 // A *quorum* is at least half of the members that may still be running, or all but those of one
 // unreachable machine, whose rows have their backups elsewhere. If two sides both have one, the
 // membership store accepts only one proposal, and prefers the larger side (launcher/roster.h).
+// A side that has all of the job's state needs no quorum, and leaves the choice to the store.
 #pragma once
 
 #include <map>
@@ -57,8 +58,10 @@ struct Survivors {
   uint32_t possibly_running = 0;  // members that are not known to have exited
 
   bool lacks_only_one_machine = false;
+  bool needs_quorum = true;
 
   bool has_quorum() const { return 2 * staying >= possibly_running || lacks_only_one_machine; }
+  bool may_continue() const { return has_quorum() || !needs_quorum; }
 };
 
 Survivors choose_survivors(const Membership& membership, const Connectivity& known);

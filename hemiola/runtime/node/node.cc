@@ -161,6 +161,8 @@ NodeLink Node::link_for_cluster() {
     return samples;
   };
   return {.lacks_model = [this] { return state_->lacks_model() || state_->lacks_rows(); },
+          .spreads_rows =
+              [this] { return declared().trains_tables() || declared().has_exact_tables(); },
           .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
           .workers = sample_workers,
           .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },
