@@ -125,10 +125,6 @@ EXCEPTIONS = {
     "hemiola/cluster/failures/link_monitor.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/cluster/membership/membership_planner.cc":
         "a part of the state machine: scenario_test.cc",
-    "hemiola/cluster/standbys/explanation.cc": "tested in a job: tests/steps/standbys_test.cc",
-    "hemiola/cluster/standbys/link_probe.cc": "tested in a job: tests/steps/standbys_test.cc",
-    "hemiola/cluster/standbys/pace_meter.cc": "tested in a job: tests/steps/standbys_test.cc",
-    "hemiola/cluster/standbys/standbys.cc": "tested in a job: tests/steps/standbys_test.cc",
     "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",

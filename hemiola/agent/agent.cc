@@ -630,10 +630,12 @@ class Agent {
     }
     serve_abandoned_nodes();
     if (output_ && (has_ended || !is_attached_ || !uplink_.is_congested())) pass_on_output();
-    if (store_)
-      store_->serve([this](const Outbox::Proposal& p) {
+    if (store_) {
+      store_->set_restored_routes(gateway_.restored_routes());
+      store_->serve([this](const MembershipFrame& p) {
         send(Proposal{attempt_, p.after, p.membership});
       });
+    }
     net::SocketAddress from;
     while (net::Fd asker = listener_.accept(from)) requests_.push_back({std::move(asker)});
     requests_.remove_if([this](Request& request) { return read_request(request); });

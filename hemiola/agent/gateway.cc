@@ -5,12 +5,15 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "hemiola/control/secret.h"
 #include "hemiola/control/this_process.h"
 
 namespace hemiola::fleet {
 namespace {
 
 constexpr Duration kLinkRequestLimit = seconds(15), kProbeInterval = seconds(60);
+// A probe costs nothing beside the traffic that it may take off the launcher.
+constexpr Duration kProbeIntervalIfRelayed = seconds(5);
 
 std::string gateway_name(MachineId machine) { return fmt::format("machine {}", machine); }
 
@@ -22,6 +25,10 @@ Gateway::Gateway(MachineId self, const std::string& token, net::Listener listene
       folder_(std::move(folder)),
       send_(std::move(send)),
       connector_(token, gateway_name(self), std::move(listener)) {}
+
+// The key is never checked, because the nodes authenticate each other.
+Gateway::Bypass::Bypass(MachineId to, net::Connector::Result connection, Instant now)
+    : peer(to), channel(std::move(connection), net::SigningKey(random_secret()), now) {}
 
 std::string Gateway::listener_of(uint32_t node) const {
   return fmt::format("{}/node{}", folder_, node);
@@ -55,6 +62,7 @@ void Gateway::set_peers(const std::vector<Orders::Peer>& peers) {
     }
   }
   std::erase_if(relayed_, [&](const auto& entry) { return !peers_.contains(entry.second.peer); });
+  bypasses_.remove_if([&](const Bypass& bypass) { return !peers_.contains(bypass.peer); });
 }
 
 std::string Gateway::route_to(MachineId peer) const {
@@ -103,12 +111,13 @@ void Gateway::on(const Segment& segment, Instant now) {
   } else if (relayed_.contains(segment.ticket)) {
     relayed_.at(segment.ticket).stream.on_segment(segment, now);
   } else {
-    send_(Segment{.peer = segment.peer, .ticket = segment.ticket, .resets = true});
+    send_over(bypass_to(segment.peer),
+              {.peer = segment.peer, .ticket = segment.ticket, .resets = true});
   }
 }
 
 void Gateway::probe(Peer& peer, Instant now) {
-  peer.next_probe = now + kProbeInterval;
+  peer.next_probe = now + (peer.wants_bypass ? kProbeIntervalIfRelayed : kProbeInterval);
   for (const std::string& text : peer.announced.addresses) {
     net::Address address = net::Address::parse(text);
     if ((address.host == "0.0.0.0" || address.host == "::") && !launcher_host_.empty())
@@ -123,12 +132,17 @@ void Gateway::on_probed(Peer& peer, const net::Connector::Result& result) {
   if (--peer.open_probes == 0 && !peer.reached_at) peer.reached_at = "";
 }
 
-void Gateway::on_connection(net::Connector::Result result) {
+void Gateway::on_connection(net::Connector::Result result, Instant now) {
   if (!result.dialled && !result.fd) return;  // a stranger
   const auto why = static_cast<Why>(result.purpose[0] >> 32);
   const uint64_t ticket = result.purpose[1];
   if (why == Why::probe) {
     if (result.dialled && peers_.contains(ticket)) on_probed(peers_.at(ticket), result);
+    return;
+  }
+  if (why == Why::bypass) {
+    const MachineId peer = ticket ^ self_;
+    if (result.fd && peers_.contains(peer)) bypasses_.emplace_back(peer, std::move(result), now);
     return;
   }
   const auto wanted = wanted_.extract(ticket);
@@ -158,6 +172,7 @@ net::PassedSocket Gateway::relay(MachineId peer, uint64_t ticket) {
 
 void Gateway::watch(std::vector<pollfd>& fds) const {
   connector_.watch(fds);
+  for (const Bypass& bypass : bypasses_) bypass.channel.watch(fds);
   for (const auto& [ticket, link] : relayed_) {
     const int events =
         (link.stream.room() > 0 ? POLLIN : 0) | (link.stream.output().empty() ? 0 : POLLOUT);
@@ -180,25 +195,80 @@ void Gateway::copy(RelayedLink& link) {
   if (stream.has_output_ended()) ::shutdown(link.node.get(), SHUT_WR);
 }
 
+net::Channel* Gateway::bypass_to(MachineId peer) {
+  for (Bypass& bypass : bypasses_) {
+    if (bypass.peer == peer && bypass.is_open) return &bypass.channel;
+  }
+  return nullptr;
+}
+
+// A receiver ignores the segments that overtake others, so each new route begins with those.
+void Gateway::rewind_links_to(MachineId peer) {
+  for (auto& [ticket, link] : relayed_) {
+    if (link.peer == peer) link.stream.rewind();
+  }
+}
+
+void Gateway::serve_bypasses(Instant now) {
+  for (Bypass& bypass : bypasses_) {
+    const std::vector<Bytes> messages = bypass.channel.serve(now);
+    Peer& peer = peers_.at(bypass.peer);
+    if (!bypass.channel.peer_key().empty() && !std::exchange(bypass.is_open, true)) {
+      restored_routes_ += std::exchange(peer.wants_bypass, false);
+      rewind_links_to(bypass.peer);
+    }
+    for (const Bytes& bytes : messages) {
+      auto message = decode_message(bytes);
+      auto* segment = message ? std::get_if<Segment>(&*message) : nullptr;
+      if (!segment) continue;
+      segment->peer = bypass.peer;
+      on(*segment, now);
+    }
+  }
+  bypasses_.remove_if([&](const Bypass& bypass) {
+    if (bypass.channel.error().empty()) return false;
+    rewind_links_to(bypass.peer);
+    return true;
+  });
+  for (const auto& [ticket, link] : relayed_) {
+    if (!peers_.contains(link.peer) || bypass_to(link.peer)) continue;
+    Peer& peer = peers_.at(link.peer);
+    if (!std::exchange(peer.wants_bypass, true)) peer.next_probe = {};
+  }
+}
+
 void Gateway::serve(Instant now) {
   for (auto& [id, peer] : peers_) {
     if (id != self_ && route_to(id).empty() && now >= peer.next_probe) probe(peer, now);
+    if (!peer.wants_bypass || route_to(id).empty() || now < peer.next_bypass) continue;
+    peer.next_bypass = now + kProbeIntervalIfRelayed;
+    dial(id, route_to(id), Why::bypass, 0, id ^ self_, now);
   }
-  for (auto& result : connector_.serve(now)) on_connection(std::move(result));
+  for (auto& result : connector_.serve(now)) on_connection(std::move(result), now);
+  serve_bypasses(now);
   for (auto& [ticket, link] : relayed_) copy(link);
+  for (Bypass& bypass : bypasses_) {
+    while (!bypass.channel.is_congested() && send_segments_over(&bypass.channel, now)) {
+    }
+  }
   std::erase_if(relayed_, [](const auto& entry) { return entry.second.stream.is_done(); });
   std::erase_if(wanted_,
                 [&](const auto& entry) { return now - entry.second.since > kLinkRequestLimit; });
 }
 
-bool Gateway::send_segments(Instant now) {
+void Gateway::send_over(net::Channel* bypass, Segment segment) {
+  bypass ? bypass->send(encode_message(std::move(segment))) : send_(std::move(segment));
+}
+
+bool Gateway::send_segments_over(net::Channel* bypass, Instant now) {
   bool has_sent = false;
   for (auto& [ticket, link] : relayed_) {
+    if (bypass_to(link.peer) != bypass) continue;
     auto segment = link.stream.next_segment(now);
     if (!segment) continue;
     segment->peer = link.peer;
     segment->ticket = ticket;
-    send_(std::move(*segment));
+    send_over(bypass, std::move(*segment));
     has_sent = true;
   }
   return has_sent;

@@ -7,14 +7,19 @@
 //
 // The gateways pass the sockets to the nodes, so only the third way costs a copy. The nodes then
 // authenticate and encrypt as always, and retry if anything has failed.
+//
+// A node would take a closed link for a failure, so a relayed link is never opened again. When a
+// probe succeeds, the gateways connect to each other, and move their streams to this *bypass*.
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
 #include <set>
 
 #include "hemiola/control/messages.h"
 #include "hemiola/control/relay_stream.h"
+#include "hemiola/net/channel.h"
 #include "hemiola/net/connector.h"
 
 namespace hemiola::fleet {
@@ -32,6 +37,8 @@ class Gateway {
   std::vector<Status::Probe> probes() const;
   // Those at which the machines of the job may be, including this one.
   std::set<std::string> hosts() const;
+  // How often a direct route has been found to a machine whose links had been relayed.
+  uint32_t restored_routes() const { return restored_routes_; }
 
   // Whether links within the machine use TCP.
   void set_uses_tcp(bool uses_tcp) { uses_tcp_ = uses_tcp; }
@@ -45,18 +52,26 @@ class Gateway {
 
   void watch(std::vector<pollfd>& fds) const;
   void serve(Instant now);
-  // Sends one segment of each relayed link. Returns false if there was none.
-  bool send_segments(Instant now);
+  // Sends one segment of each link that the launcher relays. Returns false if there was none.
+  bool send_segments(Instant now) { return send_segments_over(nullptr, now); }
 
  private:
   // The first word of a connection's Purpose is Why, followed by a node; the second is a ticket.
-  enum class Why : uint8_t { probe, link, call_back };
+  // That of a bypass is the XOR of the two machines.
+  enum class Why : uint8_t { probe, link, call_back, bypass };
 
   struct Peer {
     Orders::Peer announced;
     std::optional<std::string> reached_at;  // unset until a probe has ended; empty if it failed
     size_t open_probes = 0;
-    Instant next_probe;
+    Instant next_probe, next_bypass;
+    bool wants_bypass = false;  // the launcher has relayed a link since the last one was opened
+  };
+  struct Bypass {
+    Bypass(MachineId to, net::Connector::Result connection, Instant now);
+    MachineId peer;
+    net::Channel channel;
+    bool is_open = false;  // the peer has answered
   };
   struct WantedLink {
     net::Fd asker;  // empty if a node of the peer wants it
@@ -74,10 +89,16 @@ class Gateway {
             Instant now);
   void probe(Peer& peer, Instant now);
   void on_probed(Peer& peer, const net::Connector::Result& result);
-  void on_connection(net::Connector::Result result);
+  void on_connection(net::Connector::Result result, Instant now);
   bool pass_to_node(uint32_t node, const net::PassedSocket& socket) const;
   net::PassedSocket relay(MachineId peer, uint64_t ticket);
   static void copy(RelayedLink& link);
+  net::Channel* bypass_to(MachineId peer);
+  void rewind_links_to(MachineId peer);
+  void serve_bypasses(Instant now);
+  // Null stands for the launcher.
+  void send_over(net::Channel* bypass, Segment segment);
+  bool send_segments_over(net::Channel* bypass, Instant now);
 
   const MachineId self_;
   const std::string folder_;
@@ -89,6 +110,8 @@ class Gateway {
   // By ticket.
   std::map<uint64_t, WantedLink> wanted_;
   std::map<uint64_t, RelayedLink> relayed_;
+  std::list<Bypass> bypasses_;  // two to one peer, if both have dialled
+  uint32_t restored_routes_ = 0;
 };
 
 }  // namespace hemiola::fleet

@@ -27,9 +27,11 @@ class Gateways : public testing::Test {
         {1, ++channels_, {address(is_first_open ? first_ : second_)}},
         {2, ++channels_, {address(is_second_open ? second_ : first_)}}};
     for (Gateway* g : {&first_, &second_}) g->set_peers(peers);
-    serve_until([&] { return !first_.probes().empty() && !second_.probes().empty(); });
-    EXPECT_EQ(first_.probes()[0].has_reached, is_second_open);
-    EXPECT_EQ(second_.probes()[0].has_reached, is_first_open);
+    const auto has_found = [](const Gateway& g, bool is_open) {
+      return !g.probes().empty() && g.probes()[0].has_reached == is_open;
+    };
+    serve_until(
+        [&] { return has_found(first_, is_second_open) && has_found(second_, is_first_open); });
   }
 
   void serve_until(const std::function<bool()>& holds) {
@@ -123,6 +125,31 @@ TEST_F(Gateways, A_link_between_closed_machines_is_relayed_and_outlasts_the_laun
   announce(false, false);
   EXPECT_EQ(receive(1), 'y');
   EXPECT_EQ(receive(1), 0);
+}
+
+TEST_F(Gateways, A_relayed_link_leaves_the_launcher_unnoticed_when_either_machine_can_dial) {
+  announce(false, false);
+  open_link(first_);
+  EXPECT_EQ(first_.restored_routes() + second_.restored_routes(), 0u);
+  ::send(ends_[0].fd.get(), "y", 1, MSG_NOSIGNAL);
+  first_.serve({});
+  ASSERT_TRUE(first_.send_segments({}));
+  sent_.clear();
+
+  announce(true, false);
+  serve_until([&] { return first_.restored_routes() == 1 && second_.restored_routes() == 1; });
+  sent_.clear();
+  segments_ = 0;
+  EXPECT_EQ(receive(1), 'y');
+  for (const int end : {0, 1}) {
+    ::send(ends_[end].fd.get(), "z", 1, MSG_NOSIGNAL);
+    EXPECT_EQ(receive(1 - end), 'z');
+  }
+  EXPECT_EQ(segments_, 0);
+
+  second_.set_peers({});  // which closes the bypass
+  ::send(ends_[0].fd.get(), "z", 1, MSG_NOSIGNAL);
+  serve_until([&] { return segments_ > 0; });
 }
 
 TEST_F(Gateways, A_relayed_link_closes_when_the_other_machine_is_given_up) {

@@ -8,10 +8,11 @@ void MembershipServer::watch(std::vector<pollfd>& fds) const {
 }
 
 bool MembershipServer::send_to(const Client& client) const {
-  return send_membership_frame(client.fd.get(), {membership_.generation, membership_});
+  return send_membership_frame(client.fd.get(),
+                               {membership_.generation, membership_, restored_routes_});
 }
 
-void MembershipServer::serve(const std::function<void(Outbox::Proposal)>& on_proposal) {
+void MembershipServer::serve(const std::function<void(MembershipFrame)>& on_proposal) {
   net::SocketAddress from;
   while (net::Fd fd = listener_.accept(from)) {
     if (!send_to(clients_.emplace_back(Client{std::move(fd)}))) clients_.pop_back();
@@ -23,6 +24,11 @@ void MembershipServer::serve(const std::function<void(Outbox::Proposal)>& on_pro
 void MembershipServer::publish(const Membership& membership) {
   if (membership.generation == membership_.generation) return;
   membership_ = membership;
+  clients_.remove_if([this](const Client& client) { return !send_to(client); });
+}
+
+void MembershipServer::set_restored_routes(uint32_t count) {
+  if (std::exchange(restored_routes_, count) == count) return;
   clients_.remove_if([this](const Client& client) { return !send_to(client); });
 }
 

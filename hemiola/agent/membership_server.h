@@ -22,9 +22,11 @@ class MembershipServer {
 
   void watch(std::vector<pollfd>& fds) const;
   // Sends new clients the membership, and reads proposals. Does not block.
-  void serve(const std::function<void(Outbox::Proposal)>& on_proposal);
+  void serve(const std::function<void(MembershipFrame)>& on_proposal);
   // Sends it to all clients, unless they have this generation already.
   void publish(const Membership& membership);
+  // A new count goes to all clients, with the membership.
+  void set_restored_routes(uint32_t count);
 
  private:
   struct Client {
@@ -36,6 +38,7 @@ class MembershipServer {
 
   net::Listener listener_;
   Membership membership_;
+  uint32_t restored_routes_ = 0;
   std::list<Client> clients_;
 };
 

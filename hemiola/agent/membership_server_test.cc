@@ -24,7 +24,7 @@ class MembershipServerTest : public testing::Test {
   // The server accepts every proposal.
   void serve_until(int generation) {
     for (std::optional<Membership> proposed; generation_ != generation; std::this_thread::yield()) {
-      server_->serve([&](const Outbox::Proposal& p) { proposed = p.membership; });
+      server_->serve([&](const MembershipFrame& p) { proposed = p.membership; });
       if (proposed) server_->publish(*proposed);
     }
   }
@@ -44,6 +44,16 @@ TEST_F(MembershipServerTest, An_outage_is_reported_once_and_proposals_arrive_aft
   client_->propose({Generation{0}, {Generation{1}, {{NodeId{1}, "x", 1, WorkerId{0}, 5}}}});
   serve_until(1);
   EXPECT_EQ(losses_, 1);
+}
+
+TEST_F(MembershipServerTest, A_restored_route_is_reported_with_the_same_membership) {
+  server_.emplace(path_);
+  start_client();
+  serve_until(0);
+  generation_ = -1;
+  server_->set_restored_routes(1);
+  serve_until(0);
+  EXPECT_EQ(client_->restored_routes(), 1u);
 }
 
 // The client's thread has just handled a message, and is about to wait again. If it missed the

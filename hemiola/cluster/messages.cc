@@ -79,7 +79,7 @@ struct WireFormat {
 using JoinFormat =
     WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
                &Join::address, &Join::job_summary, &Join::is_loading_data, &Join::data,
-               &Join::domain, &Join::is_launchers>;
+               &Join::domain, &Join::is_launchers, &Join::restored_routes>;
 Bytes Join::encode() const { return JoinFormat::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);

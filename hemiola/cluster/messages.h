@@ -51,6 +51,7 @@ struct Join {
   DataFingerprint data;
   FailureDomain domain = {};
   bool is_launchers = false;
+  uint32_t restored_routes = 0;  // see Gateway::restored_routes()
 
   Member as_member() const { return {rank, address, workers, {}, instance, domain, is_launchers}; }
   Bytes encode() const;

@@ -126,6 +126,8 @@ class ClusterStateMachine : public StateMachine {
   virtual void report_stall(const std::string& line, Outbox& out) { out.log(Level::warning, line); }
   // This node's machine does not take part, for that reason.
   virtual void report_standby(const std::string&) {}
+  // See Join. The store repeats the membership when this changes, so a standby asks again.
+  virtual uint32_t restored_routes() const { return 0; }
   // The job is over for this node, and its hung program will never notice that.
   virtual void abandon_program(const JobOver&) {}
 

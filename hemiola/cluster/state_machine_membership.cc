@@ -51,6 +51,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.address = options_.address;
   join.domain = options_.domain;
   join.is_launchers = options_.is_launchers;
+  join.restored_routes = restored_routes();
   join.job_summary = options_.job_summary;
   join.is_loading_data = status_.is_loading();
   join.data = data_;

@@ -13,11 +13,13 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kMaxMembershipBytes = size_t{16} << 20;
+constexpr size_t kFrameHeadBytes = sizeof(Generation) + sizeof(uint32_t);
 
-Bytes encode_membership_frame(Generation after, const Membership& membership) {
-  const Bytes body = encode_membership(membership);
+Bytes encode_membership_frame(const MembershipFrame& frame) {
+  const Bytes body = encode_membership(frame.membership);
   Writer out(16 + body.size());
-  out.put(static_cast<uint32_t>(sizeof after + body.size())).put(after);
+  out.put(static_cast<uint32_t>(kFrameHeadBytes + body.size()));
+  out.put(frame.after).put(frame.restored_routes);
   std::memcpy(out.skip(body.size()), body.data(), body.size());
   return std::move(out).take();
 }
@@ -25,7 +27,7 @@ Bytes encode_membership_frame(Generation after, const Membership& membership) {
 }  // namespace
 
 bool send_membership_frame(int fd, const MembershipFrame& frame) {
-  const Bytes bytes = encode_membership_frame(frame.after, frame.membership);
+  const Bytes bytes = encode_membership_frame(frame);
   size_t sent = 0;
   while (sent < bytes.size()) {
     const ssize_t n = ::send(fd, bytes.data() + sent, bytes.size() - sent, MSG_NOSIGNAL);
@@ -54,14 +56,14 @@ bool MembershipFrameReader::take_all(const std::function<void(MembershipFrame)>&
     uint32_t size = 0;
     if (bytes_.size() < sizeof size) return true;
     std::memcpy(&size, bytes_.data(), sizeof size);
-    if (size < sizeof(Generation) || size > kMaxMembershipBytes) return false;
+    if (size < kFrameHeadBytes || size > kMaxMembershipBytes) return false;
     if (bytes_.size() < sizeof size + size) return true;
     const Bytes body = Bytes::copy_of(std::string_view(bytes_).substr(sizeof size, size));
     bytes_.erase(0, sizeof size + size);
-    const auto membership =
-        decode_membership(body.slice(sizeof(Generation), size - sizeof(Generation)));
+    const auto membership = decode_membership(body.slice(kFrameHeadBytes, size - kFrameHeadBytes));
     if (!membership) return false;
-    take({Reader(body).get<Generation>(), *membership});
+    Reader head(body);
+    take({head.get<Generation>(), *membership, head.get<uint32_t>()});
   }
 }
 

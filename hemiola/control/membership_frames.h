@@ -1,6 +1,5 @@
-// The messages between a node and the membership store at its agent. A frame is a generation and a
-// membership, preceded by their length in bytes. In a node's proposal the generation is the one to
-// replace, and in the store's report it is the membership's own.
+// The messages between a node and the membership store at its agent. A frame is preceded by its
+// length in bytes.
 #pragma once
 
 #include <functional>
@@ -10,7 +9,11 @@
 
 namespace hemiola {
 
-using MembershipFrame = Outbox::Proposal;
+struct MembershipFrame {
+  Generation after;  // in a node's proposal: the one to replace
+  Membership membership;
+  uint32_t restored_routes = 0;  // in the agent's report; see Gateway::restored_routes()
+};
 
 // Returns false if the other end has closed.
 bool send_membership_frame(int fd, const MembershipFrame& frame);

@@ -78,11 +78,12 @@ void MembershipStore::run() {
 void MembershipStore::exchange_frames(int socket) {
   MembershipFrameReader reader;
   const auto report = [this](const MembershipFrame& frame) {
+    restored_routes_ = frame.restored_routes;
     notify_(MembershipStored{frame.membership});
   };
   for (;;) {
     for (const auto& proposal : take_proposals()) {
-      if (!send_membership_frame(socket, proposal)) return;
+      if (!send_membership_frame(socket, {proposal.after, proposal.membership})) return;
     }
     // This must follow take_proposals(), which may have consumed the destructor's wake-up.
     if (ended_) return;

@@ -26,6 +26,8 @@ class MembershipStore {
   void start(std::function<void(Event)> notify);
   // Thread-safe, and does not block. The proposal is lost if the store cannot be reached.
   void propose(Outbox::Proposal proposal);
+  // Thread-safe. As of the latest MembershipStored.
+  uint32_t restored_routes() const { return restored_routes_; }
 
  private:
   void run();
@@ -39,6 +41,7 @@ class MembershipStore {
   std::function<void(Event)> notify_;
   std::thread thread_;
   std::atomic<bool> ended_{false};
+  std::atomic<uint32_t> restored_routes_{0};
   std::mutex mutex_;
   std::vector<Outbox::Proposal> proposals_;
 };

@@ -108,6 +108,20 @@ def test_links_are_opened_by_whichever_side_can_and_relayed_otherwise(network, f
     assert fleet.finish(*agents)["nodes_lost"] == 0
 
 
+def test_a_relayed_link_leaves_the_launcher_without_a_loss_when_a_route_appears(network, fleet):
+    fleet.listen()
+    a, b = network.public("a"), network.public("b")
+    b.shell("nft 'table ip cut { chain in { type filter hook input priority 0; "
+            f"ip saddr {a.address} drop; }}; }}'")
+    agents = [fleet.add(a), fleet.add(b)]
+    b.shell("nft flush ruleset")
+    fleet.wait_until(lambda: b.shell(f"ss -Htn state established dst {a.address}"))
+    fleet.launcher.send_signal(signal.SIGSTOP)
+    fleet.wait_for_training(a, b)
+    fleet.launcher.send_signal(signal.SIGCONT)
+    assert fleet.finish(*agents)["nodes_lost"] == 0
+
+
 def has_in_memory(pid, text):
     ranges = re.findall(r"^(\w+)-(\w+) rw", Path(f"/proc/{pid}/maps").read_text(), re.M)
     with open(f"/proc/{pid}/mem", "rb") as memory:

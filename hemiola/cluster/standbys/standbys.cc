@@ -191,7 +191,13 @@ std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Jo
   for (const auto& [node, join] : joining) {
     if (join.is_loading_data || records_[join.domain.machine].machine.role != Role::standby)
       continue;
-    Machine& machine = note(node, join.as_member()).machine;
+    Record& record = note(node, join.as_member());
+    Machine& machine = record.machine;
+    // It may have been judged on a relayed link.
+    if (join.restored_routes > record.restored_routes) {
+      record.restored_routes = join.restored_routes;
+      forget_measurements(machine);
+    }
     if (++machine.nodes == 1) ids.push_back(join.domain.machine);
     // It was judged before all of its nodes had started.
     if (!machine.speeds.empty() && machine.nodes > machine.speeds.size())

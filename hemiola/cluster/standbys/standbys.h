@@ -78,6 +78,7 @@ class Standbys {
     double steps_at_admission = 0;
     double last_bandwidth = 0;  // for the user, also after `machine.link` was forgotten
     uint32_t dismissals = 0;
+    uint32_t restored_routes = 0;  // the most that its nodes have reported
   };
   struct Probe {
     MachineId machine = 0;

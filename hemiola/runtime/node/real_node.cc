@@ -219,6 +219,7 @@ void RealNode::connect() {
   options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
   if (config.survives()) {
     membership_store_ = std::make_unique<MembershipStore>(place_.store_socket);
+    cluster_->count_restored_routes = [this] { return membership_store_->restored_routes(); };
     options.propose = [this](Outbox::Proposal p) { membership_store_->propose(std::move(p)); };
   }
   driver_ = std::make_unique<net::Node>(

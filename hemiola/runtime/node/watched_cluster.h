@@ -36,9 +36,11 @@ class WatchedCluster final : public ClusterStateMachine {
   double state_bytes = 0;                           // that a new node has to receive
   std::function<void(const JobOver&)> before_exit;  // of a process whose program hangs
   std::function<void(const std::string& reason)> on_standby;
+  std::function<uint32_t()> count_restored_routes = [] { return 0u; };
 
  private:
   void report_standby(const std::string& reason) override { on_standby(reason); }
+  uint32_t restored_routes() const override { return count_restored_routes(); }
   void report_stall(const std::string& line, Outbox& out) override;
   void abandon_program(const JobOver& over) override;
   void note_members(const std::vector<Member>& members);
