@@ -14,6 +14,32 @@ namespace hemiola::fleet {
 namespace {
 
 constexpr size_t kMaxQueuedOutputBytes = 16 << 20;
+constexpr std::string_view kGapInLog =
+    "hemiola: this log has grown too large; lines are left out\n";
+
+std::string read_at(const net::Fd& file, size_t offset, size_t size) {
+  std::string bytes(size, '\0');
+  bytes.resize(std::max<ssize_t>(::pread(file.get(), bytes.data(), size, offset), 0));
+  return bytes;
+}
+
+// Returns the new size.
+size_t replace_from(const net::Fd& file, size_t offset, std::string_view text) {
+  offset += std::max<ssize_t>(::pwrite(file.get(), text.data(), text.size(), offset), 0);
+  std::ignore = ::ftruncate(file.get(), offset);
+  return offset;
+}
+
+std::string without_redrawn_text(std::string_view text) {
+  std::string kept;
+  size_t line = 0;
+  for (const char c : text) {
+    if (c != '\r' && c != '\n' && kept.ends_with('\r')) kept.resize(line);
+    kept += c;
+    if (c == '\n') line = kept.size();
+  }
+  return kept;
+}
 
 }  // namespace
 
@@ -34,6 +60,23 @@ std::string safe_for_terminal(std::string_view text) {
     text.remove_prefix(size);
   }
   return safe;
+}
+
+void append_to_log(const std::string& path, std::string_view text, size_t max_bytes) {
+  constexpr size_t kLongestBar = 4096;
+  ::mkdir(path.substr(0, path.rfind('/')).c_str(), 0777);
+  const net::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666));
+  const off_t end = ::lseek(file.get(), 0, SEEK_END);
+  if (end < 0) return;
+  std::string line = read_at(file, end - std::min<size_t>(end, kLongestBar), kLongestBar);
+  line.erase(0, line.rfind('\n') + 1);
+  const size_t size =
+      replace_from(file, end - line.size(), without_redrawn_text(line + std::string(text)));
+  if (size <= max_bytes) return;
+  const std::string start = read_at(file, 0, max_bytes / 8);
+  std::string newest = read_at(file, size - max_bytes / 2, max_bytes / 2);
+  newest.replace(0, newest.find('\n') + 1, kGapInLog);
+  replace_from(file, std::min(start.find(kGapInLog), start.rfind('\n') + 1), newest);
 }
 
 void WriteQueue::write(std::string_view bytes) {

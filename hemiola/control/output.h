@@ -12,6 +12,10 @@ namespace hemiola::fleet {
 // carriage returns, and erasing to the end of the line.
 std::string safe_for_terminal(std::string_view text);
 
+// Keeps only the latest state of a progress bar. A log that exceeds `max_bytes` loses lines from
+// its middle. Failures are ignored, because they are no reason to disturb the job.
+void append_to_log(const std::string& path, std::string_view text, size_t max_bytes = 16 << 20);
+
 // Writes to a descriptor that other processes may share. It drops what is too much to keep.
 class WriteQueue {
  public:

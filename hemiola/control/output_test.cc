@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/io/temp_folder.h"
+#include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -31,6 +33,37 @@ TEST(RemoteOutput, No_other_control_passes_however_it_is_nested_or_split) {
   }
   EXPECT_TRUE(controls_terminal(sent));
   EXPECT_FALSE(controls_terminal(shown));
+}
+
+TEST(Logs, Only_the_last_state_of_a_progress_bar_is_kept_however_it_is_split) {
+  const test::TempFolder folder;
+  const std::string text = "one\r\n\r10 %\r20 %\r\r30 %\r\ntwo\n\rlong bar\rshort";
+  for (size_t split = 0; split <= text.size(); ++split) {
+    const std::string log = folder.path("logs/" + std::to_string(split));
+    append_to_log(log, text.substr(0, split));
+    append_to_log(log, text.substr(split));
+    EXPECT_EQ(read_regular_file(log), "one\r\n30 %\r\ntwo\nshort") << split;
+  }
+}
+
+TEST(Logs, A_full_log_keeps_its_start_and_its_newest_lines) {
+  const test::TempFolder folder;
+  const std::string log = folder.path("log");
+  std::string all;
+  for (int n = 0; n < 3000; ++n) {
+    const std::string line = std::to_string(n) + "\n";
+    append_to_log(log, line, 2000);
+    all += line;
+    const std::string kept = read_regular_file(log);
+    if (all.size() <= 2000) {
+      ASSERT_EQ(kept, all);
+      continue;
+    }
+    ASSERT_LE(kept.size(), 2000u);
+    ASSERT_TRUE(kept.starts_with(all.substr(0, 200)) &&
+                kept.ends_with(all.substr(all.size() - 900)));
+    ASSERT_EQ(std::ranges::count(kept, ':'), 1);  // the line about the gap
+  }
 }
 
 }  // namespace

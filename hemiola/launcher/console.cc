@@ -1,7 +1,6 @@
 #include "hemiola/launcher/console.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 
 #include <utility>
 
@@ -60,15 +59,7 @@ void Console::print(const Printed& printed, const std::string& machine, bool wit
   errors_.write(error_lines_.add(prefix, errors));
   errors_.write(error_lines_.add("", notice));
   is_in_line_ = !both.ends_with('\n');
-  if (!machine.empty()) keep(both, machine);
-}
-
-// A log that cannot be written is no reason to disturb the job.
-void Console::keep(const std::string& text, const std::string& machine) const {
-  ::mkdir(logs_.c_str(), 0777);
-  const net::Fd file(::open((logs_ + "/" + machine).c_str(),
-                            O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0666));
-  std::ignore = ::write(file.get(), text.data(), text.size());
+  if (!machine.empty()) append_to_log(logs_ + "/" + machine, both);
 }
 
 // An unchanged bar is drawn again too, because a notice of the launcher may have erased it.

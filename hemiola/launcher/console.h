@@ -38,8 +38,6 @@ class Console {
   void drain();
 
  private:
-  void keep(const std::string& text, const std::string& machine) const;
-
   const std::string logs_;
   const bool has_bar_, is_output_json_;
   const net::Fd events_file_;
