@@ -75,7 +75,7 @@ BANNED_CALLS = [
      r"hemiola/net/", "take a seed and use core/random.h"),
     ("a thread", r"\bstd::j?thread\b(?!::)|\bstd::async\b|\bpthread_create\b",
      r"hemiola/(net/|runtime/node/(real_node|preparation)\.|storage/background\.|events/terminal_)"
-     r"|hemiola/control/membership_store\."
+     r"|hemiola/control/(membership_store|output_buffer)\."
      r"|apps/data/files/thread_runner\.",
      "only net/ starts threads; post it to a Node"),
     ("a socket", r"(?<!\w)::socket\(|\bepoll_create1?\(",

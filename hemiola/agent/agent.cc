@@ -17,6 +17,7 @@
 #include "hemiola/agent/uplink.h"
 #include "hemiola/agent/workspace.h"
 #include "hemiola/control/output.h"
+#include "hemiola/control/output_buffer.h"
 #include "hemiola/control/private_folder.h"
 #include "hemiola/control/run_identity.h"
 #include "hemiola/control/scheduler.h"
@@ -658,8 +659,8 @@ class Agent {
         {{copy_of_resumed(), resumed_from_}, {workspace_->path(), launchers_folder_}});
     if (!shares_log() || !is_attached_) {
       // The nodes may quote their peers.
-      own_output_.write(safe_for_terminal(printed.output));
-      own_errors_.write(safe_for_terminal(printed.errors));
+      write_all(STDOUT_FILENO, safe_for_terminal(printed.output));
+      write_all(STDERR_FILENO, safe_for_terminal(printed.errors));
     }
     if (printed.fields() != Printed().fields()) unsent_.push_back(std::move(printed));
     // Without a launcher this drops the oldest.
@@ -731,7 +732,6 @@ class Agent {
   std::optional<LocalRanks> local_ranks_;
   std::optional<bool> has_neighbours_;  // as at its first start, because a node keeps its GPUs
   const Gpus gpus_{options_.gpus_per_node};
-  WriteQueue own_output_{STDOUT_FILENO}, own_errors_{STDERR_FILENO};
   std::deque<Printed> unsent_;
   std::map<uint64_t, Child> children_, abandoned_;  // by instance
   Instant abandoned_at_;
@@ -746,6 +746,7 @@ int run_agent(const AgentOptions& options, net::Listener gateway, net::Listener 
 }
 
 int run_dialling_agent(AgentOptions options, const net::Address& launcher, uint16_t port) {
+  const OutputBuffer output;
   options.launcher = launcher.text();
   const bool is_ipv6 = (launcher.host + options.address.host).find(':') != std::string::npos;
   const net::Address own{.host = !options.is_announced && names_loopback(launcher.host)

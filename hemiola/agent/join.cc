@@ -46,16 +46,15 @@ void close_all_but_standard_streams() {
 
 // Both ends keep reading, so waiting for one of them cannot deadlock.
 void copy_until_closed(const net::Fd& agent) {
-  fleet::WriteQueue sinks[] = {fleet::WriteQueue(agent.get()), fleet::WriteQueue(STDOUT_FILENO)};
+  const int sinks[] = {agent.get(), STDOUT_FILENO};
   pollfd sources[] = {{STDIN_FILENO, POLLIN, 0}, {agent.get(), POLLIN, 0}};
-  sinks[1].write(fleet::kBridgeGreeting);
+  fleet::write_all(STDOUT_FILENO, fleet::kBridgeGreeting);
   for (char bytes[64 << 10]; agent && ::poll(sources, 2, -1) > 0;) {
     for (const int side : {0, 1}) {
       if (sources[side].revents == 0) continue;
       const ssize_t got = ::read(sources[side].fd, bytes, sizeof bytes);
       if (got <= 0) return;
-      sinks[side].write({bytes, static_cast<size_t>(got)});
-      sinks[side].drain();
+      fleet::write_all(sinks[side], {bytes, static_cast<size_t>(got)});
     }
   }
 }

@@ -1,7 +1,6 @@
 #include "hemiola/control/output.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,7 +12,6 @@
 namespace hemiola::fleet {
 namespace {
 
-constexpr size_t kMaxQueuedOutputBytes = 16 << 20;
 constexpr std::string_view kGapInLog =
     "hemiola: this log has grown too large; lines are left out\n";
 
@@ -79,24 +77,14 @@ void append_to_log(const std::string& path, std::string_view text, size_t max_by
   replace_from(file, std::min(start.find(kGapInLog), start.rfind('\n') + 1), newest);
 }
 
-void WriteQueue::write(std::string_view bytes) {
-  if (fd_ >= 0 && bytes_.size() < kMaxQueuedOutputBytes) bytes_ += bytes;
-  write_while_ready(0);
-}
-
-void WriteQueue::watch(std::vector<pollfd>& fds) const {
-  if (!bytes_.empty()) fds.push_back({fd_, POLLOUT, 0});
-}
-
-// A pipe that is ready takes PIPE_BUF bytes without blocking.
-void WriteQueue::write_while_ready(int timeout_ms) {
-  size_t done = 0;
-  for (pollfd ready{fd_, POLLOUT, 0}; done < bytes_.size() && ::poll(&ready, 1, timeout_ms) > 0;) {
-    const ssize_t n = ::write(fd_, &bytes_[done], std::min<size_t>(bytes_.size() - done, PIPE_BUF));
-    if (n < 0 && (errno == EINTR || errno == EAGAIN)) continue;
-    done = n < 0 ? bytes_.size() : done + static_cast<size_t>(n);
+bool write_all(int fd, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(fd, bytes.data(), bytes.size());
+    if (written < 0 && errno != EINTR && errno != EAGAIN) return false;
+    if (pollfd ready{fd, POLLOUT, 0}; written < 0) ::poll(&ready, 1, -1);
+    bytes.remove_prefix(std::max<ssize_t>(written, 0));
   }
-  bytes_.erase(0, done);
+  return true;
 }
 
 NodeOutput::Fifo::Fifo(std::string at) : path(std::move(at)) {

@@ -1,4 +1,4 @@
-// Brings what the nodes print, and their events, to the launcher. Nobody waits for a slow reader.
+// Brings what the nodes print, and their events, to the launcher.
 #pragma once
 
 #include <poll.h>
@@ -16,20 +16,8 @@ std::string safe_for_terminal(std::string_view text);
 // its middle. Failures are ignored, because they are no reason to disturb the job.
 void append_to_log(const std::string& path, std::string_view text, size_t max_bytes = 16 << 20);
 
-// Writes to a descriptor that other processes may share. It drops what is too much to keep.
-class WriteQueue {
- public:
-  explicit WriteQueue(int fd) : fd_(fd) {}
-  void write(std::string_view bytes = {});
-  void drain() { write_while_ready(-1); }
-  void watch(std::vector<pollfd>& fds) const;
-
- private:
-  void write_while_ready(int timeout_ms);
-
-  const int fd_;
-  std::string bytes_;
-};
+// Returns false if the reader has gone. It may block, unless an OutputBuffer is the reader.
+bool write_all(int fd, std::string_view bytes);
 
 // The FIFOs that all nodes of a machine write to.
 class NodeOutput {

@@ -43,7 +43,7 @@ Console::Console(const Flags& flags)
           ::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)) {}
 
 void Console::print(const Printed& printed, const std::string& machine, bool with_prefix) {
-  events_.write(safe_for_terminal(printed.events));
+  write_all(events_file_.get(), safe_for_terminal(printed.events));
   const std::string output = safe_for_terminal(printed.output);
   const std::string errors = safe_for_terminal(printed.errors);
   const std::string notice =
@@ -55,9 +55,9 @@ void Console::print(const Printed& printed, const std::string& machine, bool wit
   if (both.empty()) return;
   show_bar("");
   const std::string prefix = with_prefix && !machine.empty() ? "[" + machine + "] " : "";
-  output_.write(output_lines_.add(is_output_json_ ? "" : prefix, output));
-  errors_.write(error_lines_.add(prefix, errors));
-  errors_.write(error_lines_.add("", notice));
+  write_all(STDOUT_FILENO, output_lines_.add(is_output_json_ ? "" : prefix, output));
+  write_all(STDERR_FILENO, error_lines_.add(prefix, errors));
+  write_all(STDERR_FILENO, error_lines_.add("", notice));
   is_in_line_ = !both.ends_with('\n');
   if (!machine.empty()) append_to_log(logs_ + "/" + machine, both);
 }
@@ -66,21 +66,9 @@ void Console::print(const Printed& printed, const std::string& machine, bool wit
 void Console::show_bar(const std::string& line) {
   if (!has_bar_ || is_in_line_ || (line == bar_ && (line.empty() || steady_now() < redraw_at_)))
     return;
-  output_.write(line.empty() ? std::string(kEraseLine) : redrawn(line, STDOUT_FILENO));
+  write_all(STDOUT_FILENO, line.empty() ? std::string(kEraseLine) : redrawn(line, STDOUT_FILENO));
   bar_ = line;
   redraw_at_ = steady_now() + seconds(1);
-}
-
-void Console::watch(std::vector<pollfd>& fds) const {
-  for (const WriteQueue* queue : {&output_, &errors_, &events_}) queue->watch(fds);
-}
-
-void Console::serve() {
-  for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->write();
-}
-
-void Console::drain() {
-  for (WriteQueue* queue : {&output_, &errors_, &events_}) queue->drain();
 }
 
 }  // namespace hemiola::fleet

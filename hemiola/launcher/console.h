@@ -33,15 +33,10 @@ class Console {
   // An empty line erases it.
   void show_bar(const std::string& line);
 
-  void watch(std::vector<pollfd>& fds) const;
-  void serve();
-  void drain();
-
  private:
   const std::string logs_;
   const bool has_bar_, is_output_json_;
   const net::Fd events_file_;
-  WriteQueue output_{STDOUT_FILENO}, errors_{STDERR_FILENO}, events_{events_file_.get()};
   LinePrefixer output_lines_, error_lines_;
   std::string bar_;  // as it is shown
   Instant redraw_at_;

@@ -361,7 +361,6 @@ void Fleet::close(int exit_code) {
     connections_.remove_if([](const Connection& c) { return !c.channel.error().empty(); });
   }
   if (files_) files_->close(exit_code == kDoneStatus);
-  console_.drain();
   if (exit_code == kFailedStatus && has_shared_ && !packed_.reminder.empty())
     print_notice("the job has failed" + packed_.reminder);
   if (const std::string files = welcome_.run_folder + "/files"; files_ && is_there(files))
@@ -469,7 +468,6 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
   hosts_.serve(connector_, steady_now());
   hosts_.watch(fds);
   connector_.watch(fds);
-  console_.watch(fds);
   ::poll(fds.data(), fds.size(), has_more ? 0 : kCheckIntervalMs);
 
   const Instant now = steady_now();
@@ -481,7 +479,6 @@ bool Fleet::exchange(std::vector<pollfd> fds) {
     return is_due && !serve(from, now);
   });
   for (auto& result : connector_.serve(now)) on_connection(std::move(result), now);
-  console_.serve();
   return !std::exchange(has_news_, false) &&
          std::ranges::none_of(std::span(fds).first(others), &pollfd::revents);
 }

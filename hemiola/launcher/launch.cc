@@ -6,6 +6,7 @@
 
 #include "hemiola/agent/agent.h"
 #include "hemiola/cluster/work/progress_log.h"
+#include "hemiola/control/output_buffer.h"
 #include "hemiola/control/run_identity.h"
 #include "hemiola/control/scheduler.h"
 #include "hemiola/control/secret.h"
@@ -139,9 +140,12 @@ int launch(Config config, LaunchOptions options) {
   if (!options.task && !options.listen.empty())
     make_room_for_joiners(setup.settings.config().cluster);
   std::optional<RunFolder> folder;
+  std::optional<fleet::OutputBuffer> output;
   std::optional<fleet::Fleet> machines;
   try {
     if (auto chosen = begin_run(setup, options, token)) folder.emplace(std::move(*chosen));
+    output.emplace(fleet::OutputBufferOptions{folder ? logs_folder_in(folder->path()) : ""});
+    setup.flags.events_file = output->for_events(setup.flags.events_file);
     explain_thread_count(options.command, setup);
     machines.emplace(setup.engine(), setup.flags, options,
                      fleet::Fleet::Start{token, copy_to_continue(setup), progress_of_checkpoint});

@@ -2,6 +2,8 @@
 
 python/tests/contract_test.py has the real ones.
 """
+import fcntl
+import json
 import os
 import pathlib
 import re
@@ -27,6 +29,33 @@ def check_complete_run(summary, nodes, epochs=5):
 
 
 # ---- hemiola run
+
+@pytest.mark.parametrize("where", ["local", "fleet"])
+def test_a_job_ends_although_nobody_reads_its_output_and_a_late_reader_gets_all(hemiola, where):
+    script = "import os; print('x' * 10**6); os.write(2, b'y' * 10**6)"
+    listen = [f"--listen=127.0.0.1:{free_port()}"] if where == "fleet" else []
+    run = hemiola.start("run", "-n", "1", *listen, sys.executable, "-c", script)
+    try:
+        assert run.wait(120) == 0
+        output, errors = run.communicate()
+        assert "x" * 10**6 in output and errors.count("y") >= 10**6
+    finally:
+        kill_and_wait(run)
+
+
+def test_a_job_ends_although_nobody_reads_its_events(hemiola):
+    os.mkfifo(fifo := hemiola.folder / "fifo")
+    with open(os.open(fifo, os.O_RDONLY | os.O_NONBLOCK)) as events:
+        fcntl.fcntl(events, fcntl.F_SETPIPE_SZ, 4096)
+        run = hemiola.start("train", hemiola.job, "--nodes=2", "train.epochs=50",
+                            f"--events={fifo}")
+        try:
+            assert run.wait(120) == 0
+            os.set_blocking(events.fileno(), True)
+            assert [json.loads(line)["event"] for line in events].count("epoch_finished") == 50
+        finally:
+            kill_and_wait(run)
+
 
 SCRIPT = "import os; os.write(1, os.environ['OMP_NUM_THREADS'].encode() + b' threads\\n')"
 
