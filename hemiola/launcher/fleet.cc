@@ -18,6 +18,7 @@ namespace hemiola::fleet {
 namespace {
 
 constexpr Duration kCloseLimit = seconds(2), kRefusalNoticeInterval = seconds(30);
+constexpr Duration kShortestWaitForHost = seconds(10);
 constexpr uint32_t kMaxSlots = 4096;
 
 // For what no descriptor announces, such as a silence.
@@ -219,12 +220,23 @@ bool Fleet::awaits_tasks() {
   return false;
 }
 
+// A script that continues a run loses little if a host joins later, so it waits only as long again
+// as the others took. A built-in model chooses its scheme for the first nodes.
+Duration Fleet::patience_with_hosts() const {
+  const Duration most = config_.cluster.join_timeout, others = hosts_.slowest_answer();
+  const bool needs_all = (welcome_.is_new_run && !has_begun_) || !welcome_.needs_command;
+  return needs_all ? most : std::min(most, std::max(kShortestWaitForHost, others + others));
+}
+
 bool Fleet::is_ready() {
-  if (hosts_.is_connecting() || awaits_tasks()) return false;
+  const Instant now = steady_now();
+  if (hosts_.is_connecting(patience_with_hosts(), now) || awaits_tasks()) return false;
   // In a new run, an unreachable host is likely a mistake.
-  if (const auto names = hosts_.unreachable(); !has_begun_ && !names.empty()) {
-    const std::string problem = fmt::format(
-        "cannot start the nodes on {}; the messages above say why", fmt::join(names, ", "));
+  if (const auto names = hosts_.unreachable(patience_with_hosts(), now);
+      !has_begun_ && !names.empty()) {
+    const std::string problem =
+        fmt::format("cannot start the nodes on {}: no answer in time, or see the messages above",
+                    fmt::join(names, ", "));
     if (welcome_.is_new_run) throw Error(problem, ErrorCode::unavailable);
     if (roster_.slots() >= config_.cluster.min_nodes) notice(problem);
   }

@@ -73,6 +73,7 @@ class Fleet {
     return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
   }
   bool awaits_tasks();
+  Duration patience_with_hosts() const;
   PackNotices pack_folder() const;
   void follow_progress();
   // Returns true if there may be more to send at once.

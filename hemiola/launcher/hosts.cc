@@ -157,15 +157,22 @@ void Hosts::watch(std::vector<pollfd>& fds) const {
 
 void Hosts::serve(net::Connector& connector, Instant now) {
   for (Host& host : hosts_) {
-    if (host.is_wanted && host.pid == 0 && now >= host.next_try) start(host);
+    if (host.is_wanted && host.pid == 0 && now >= host.next_try) {
+      if (!host.silent_since) host.silent_since = now;
+      start(host);
+    }
     while (host.connection) {
       char byte = 0;
       const ssize_t got = ::recv(host.connection.get(), &byte, 1, 0);
       if (got < 0 && errno == EAGAIN) break;
       if (got <= 0) on_detached(host_at(host.setup.name), now);
       host.line += byte;
-      if (host.line.ends_with(kBridgeGreeting))
+      if (host.line.ends_with(kBridgeGreeting)) {
         connector.accept(std::move(host.connection), host.setup.name, now);
+        const Duration silence = now - std::exchange(host.silent_since, std::nullopt).value_or(now);
+        if (!std::exchange(host.has_answered, true))
+          slowest_answer_ = std::max(slowest_answer_, silence);
+      }
       if (byte == '\n') host.line.clear();
     }
   }
@@ -191,16 +198,22 @@ void Hosts::on_detached(size_t index, Instant now) {
   host.next_try = now + milliseconds(125 << std::min(host.failures++, 6u));
 }
 
-bool Hosts::is_connecting() const {
-  return std::ranges::any_of(hosts_, [](const Host& host) {
-    return host.is_wanted && !host.is_attached && host.failures < kTriesOfHost;
+// ssh takes minutes to give up on a silent address.
+bool Hosts::is_unreachable(const Host& host, Duration patience, Instant now) const {
+  return host.failures >= kTriesOfHost ||
+         (!options_.hosts.empty() && host.silent_since && now - *host.silent_since >= patience);
+}
+
+bool Hosts::is_connecting(Duration patience, Instant now) const {
+  return std::ranges::any_of(hosts_, [&](const Host& host) {
+    return host.is_wanted && !host.is_attached && !is_unreachable(host, patience, now);
   });
 }
 
-std::vector<std::string> Hosts::unreachable() const {
+std::vector<std::string> Hosts::unreachable(Duration patience, Instant now) const {
   std::vector<std::string> names;
   for (const Host& host : hosts_) {
-    if (host.failures >= kTriesOfHost) names.push_back(host.setup.name);
+    if (is_unreachable(host, patience, now)) names.push_back(host.setup.name);
   }
   return names;
 }

@@ -44,9 +44,12 @@ class Hosts {
   // Its agent was refused or is to leave, so it gets no other.
   void give_up(size_t host) { hosts_[host].is_wanted = false; }
 
-  // Whether some host is neither attached nor has failed repeatedly.
-  bool is_connecting() const;
-  std::vector<std::string> unreachable() const;
+  // A host is unreachable if it has failed repeatedly, or has not answered for `patience`.
+  std::vector<std::string> unreachable(Duration patience, Instant now) const;
+  // Whether some host is neither that nor attached.
+  bool is_connecting(Duration patience, Instant now) const;
+  // The longest that a host has needed for its first answer.
+  Duration slowest_answer() const { return slowest_answer_; }
 
  private:
   struct Host {
@@ -59,14 +62,18 @@ class Hosts {
     bool is_attached = false, is_wanted = true;
     uint32_t failures = 0;  // in a row
     Instant next_try;
+    std::optional<Instant> silent_since = {};  // unless the current connection has had a greeting
+    bool has_answered = false;                 // ever
   };
 
+  bool is_unreachable(const Host& host, Duration patience, Instant now) const;
   void start(Host& host) const;
   [[noreturn]] void become_agent(const HostSetup& setup, net::Fd parent) const;
   static void stop(Host& host);
 
   const LaunchOptions& options_;
   std::vector<Host> hosts_;
+  Duration slowest_answer_;
   // The reader and the writer of ssh's standard error, which carries that of the hosts.
   const std::pair<net::Fd, net::Fd> errors_ = net::socket_pair();
 };

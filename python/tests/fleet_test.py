@@ -11,10 +11,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import fleet_program
 import pytest
-from conftest import wait_until
+from conftest import COMMAND, wait_until
 from fleet_program import PLAINTEXT
 from fleets import ENVIRONMENT, PORT, Fleet, exit_codes, notes
+from jobs import TIMEOUT_S
 from network import Network, needs
 
 STOPPED, RETRY = 130, 75
@@ -959,3 +961,18 @@ def test_a_newcomer_that_disagrees_with_the_only_member_is_refused_until_it_agre
     assert exit_codes(fleet.join(second)) == [1]
     (second.disk / "fault").unlink()
     fleet.finish(agent, fleet.add(second))
+
+
+def test_a_script_resumes_without_a_silent_host_long_before_the_join_timeout():
+    Path("ssh").write_text('[ $1 = "$SILENT" ] && exec sleep 3600; shift; exec sh -c "$*"')
+    command = [*COMMAND, "run", "--hosts=127.0.0.2,localhost", "--ssh=sh ssh", "--out=run",
+               "--resume=auto", "cluster.join_timeout_s=3600", sys.executable,
+               fleet_program.__file__, "exact_steps", os.getcwd()]
+    for silent in "", "127.0.0.2":
+        known = len(notes("processes"))
+        launcher = subprocess.Popen(command, env=ENVIRONMENT | {"SILENT": silent})
+        try:
+            wait_until(lambda known=known: notes("processes")[known:], TIMEOUT_S)
+        finally:
+            launcher.terminate()
+        assert exit_codes(launcher) == [STOPPED]

@@ -220,6 +220,17 @@ def test_a_resumed_run_begins_without_a_host_that_is_down(hemiola):
     assert "cannot start the nodes on 127.0.0.2" in done.stderr, done.stderr
 
 
+def test_a_silent_host_is_awaited_only_for_the_join_timeout_and_a_slow_one_takes_part(hemiola):
+    script = FAKE_SSH.replace("shift\nexec", '[ $1 = 127.0.0.2 ] && $DELAY\nshift\nexec')
+    job = [*SMALL, "--hosts=127.0.0.2,localhost", "--ssh", f"sh {hemiola.write('ssh', script)}"]
+    silent = {"NOTES": os.devnull, "DELAY": "exec sleep 3600"}
+    new = hemiola.run("train", hemiola.job, *job, "cluster.join_timeout_s=3", env=silent)
+    assert new.returncode == 75, new.stderr
+    hemiola.train(*job, env={"NOTES": os.devnull, "DELAY": "sleep 4"})
+    check_complete_run(hemiola.summary(), nodes=2)
+    hemiola.train(*job, "train.epochs=8", "--resume", "cluster.join_timeout_s=3", env=silent)
+
+
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     ssh = hemiola.write("ssh", r"printf '\033[2Jno route\n' >&2")
     stderr = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
