@@ -40,7 +40,6 @@ constexpr Duration kLateCheckpoint = seconds(60), kWarningInterval = seconds(600
 constexpr Duration kShortOutage = seconds(10);
 // For how long a machine that leaves hopes for a lost launcher to return and take its checkpoint.
 constexpr Duration kLastUploadWait = seconds(30);
-constexpr size_t kMaxUnsentPrints = 1000;
 
 class Agent {
  public:
@@ -108,7 +107,7 @@ class Agent {
     std::vector<pollfd> fds = {{signals_.fd(), POLLIN, 0}, {listener_.fd(), POLLIN, 0}};
     uplink_.watch(fds);
     gateway_.watch(fds);
-    if (output_ && (!is_attached_ || !uplink_.is_congested())) output_->watch(fds);
+    if (output_) output_->watch(fds);
     if (store_) store_->watch(fds);
     for (const Request& request : requests_) fds.push_back({request.asker.get(), POLLIN, 0});
     for_each_process([&](NodeProcess& process) { process.watch(fds); });
@@ -630,7 +629,7 @@ class Agent {
       workspace_->on_process_end(leads_ && child.state.is_graceful());
     }
     serve_abandoned_nodes();
-    if (output_ && (has_ended || !is_attached_ || !uplink_.is_congested())) pass_on_output();
+    if (output_) pass_on_output(has_ended);
     if (store_) {
       store_->set_restored_routes(gateway_.restored_routes());
       store_->serve([this](const MembershipFrame& p) {
@@ -654,7 +653,8 @@ class Agent {
     if (std::erase_if(abandoned_, is_done) > 0) workspace_->on_process_end(false);
   }
 
-  void pass_on_output() {
+  // The last words of a process must precede the news of its end.
+  void pass_on_output(bool has_ended) {
     Printed printed = output_->take(
         {{copy_of_resumed(), resumed_from_}, {workspace_->path(), launchers_folder_}});
     if (!shares_log() || !is_attached_) {
@@ -662,10 +662,9 @@ class Agent {
       write_all(STDOUT_FILENO, safe_for_terminal(printed.output));
       write_all(STDERR_FILENO, safe_for_terminal(printed.errors));
     }
-    if (printed.fields() != Printed().fields()) unsent_.push_back(std::move(printed));
-    // Without a launcher this drops the oldest.
-    for (; unsent_.size() > (is_attached_ ? 0 : kMaxUnsentPrints); unsent_.pop_front())
-      send(std::move(unsent_.front()));
+    unsent_.push(std::move(printed));
+    while (is_attached_ && !unsent_.empty() && (has_ended || !uplink_.is_congested()))
+      send(unsent_.pop());
   }
 
   // Returns true once the request is complete.
@@ -732,7 +731,7 @@ class Agent {
   std::optional<LocalRanks> local_ranks_;
   std::optional<bool> has_neighbours_;  // as at its first start, because a node keeps its GPUs
   const Gpus gpus_{options_.gpus_per_node};
-  std::deque<Printed> unsent_;
+  UnsentPrints unsent_;
   std::map<uint64_t, Child> children_, abandoned_;  // by instance
   Instant abandoned_at_;
 };

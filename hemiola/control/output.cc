@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/human.h"
 #include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola::fleet {
@@ -14,6 +15,10 @@ namespace {
 
 constexpr std::string_view kGapInLog =
     "hemiola: this log has grown too large; lines are left out\n";
+
+size_t text_bytes_of(const Printed& printed) {
+  return printed.output.size() + printed.errors.size() + printed.events.size();
+}
 
 std::string read_at(const net::Fd& file, size_t offset, size_t size) {
   std::string bytes(size, '\0');
@@ -119,6 +124,24 @@ Printed NodeOutput::take(const std::vector<Alias>& aliases) {
         text->replace(at, own.size(), launchers);
     }
   }
+  return printed;
+}
+
+void UnsentPrints::push(Printed printed) {
+  if (text_bytes_of(printed) == 0) return;
+  bytes_ += text_bytes_of(prints_.emplace_back(std::move(printed)));
+  for (; bytes_ > max_bytes_ && prints_.size() > 1; prints_.pop_front()) {
+    bytes_ -= text_bytes_of(prints_.front());
+    dropped_bytes_ += text_bytes_of(prints_.front());
+  }
+}
+
+Printed UnsentPrints::pop() {
+  Printed printed = std::move(prints_.front());
+  prints_.pop_front();
+  bytes_ -= text_bytes_of(printed);
+  if (const size_t dropped = std::exchange(dropped_bytes_, 0); dropped > 0)
+    printed.notice = human_bytes(dropped) + " of its output could not be sent, and are left out";
   return printed;
 }
 

@@ -3,6 +3,8 @@
 
 #include <poll.h>
 
+#include <deque>
+
 #include "hemiola/control/messages.h"
 #include "hemiola/net/socket.h"
 
@@ -44,6 +46,21 @@ class NodeOutput {
   };
   Fifo output_, errors_, events_;
   std::string partial_event_;
+};
+
+// What waits for a launcher that is away, or behind a slow link. It drops the oldest rather than
+// hold up the nodes, and the next one says so.
+class UnsentPrints {
+ public:
+  explicit UnsentPrints(size_t max_bytes = 4 << 20) : max_bytes_(max_bytes) {}
+  void push(Printed printed);
+  bool empty() const { return prints_.empty(); }
+  Printed pop();  // REQUIRES: !empty()
+
+ private:
+  const size_t max_bytes_;
+  std::deque<Printed> prints_;
+  size_t bytes_ = 0, dropped_bytes_ = 0;
 };
 
 }  // namespace hemiola::fleet

@@ -66,5 +66,18 @@ TEST(Logs, A_full_log_keeps_its_start_and_its_newest_lines) {
   }
 }
 
+TEST(UnsentPrints, Only_the_oldest_are_dropped_if_they_do_not_fit_and_that_is_said_once) {
+  UnsentPrints unsent(6);
+  for (const char* text : {"aa", "bb", "cc"}) unsent.push({text});
+  EXPECT_EQ(unsent.pop().output, "aa");
+  for (const char* text : {"dd", "ee"}) unsent.push({text});
+  for (const std::string text : {"cc", "dd", "ee"}) {
+    const Printed printed = unsent.pop();
+    EXPECT_EQ(printed.output, text);
+    EXPECT_EQ(printed.notice.empty(), text != "cc");
+  }
+  EXPECT_TRUE(unsent.empty());
+}
+
 }  // namespace
 }  // namespace hemiola::fleet
