@@ -38,6 +38,8 @@ TimeLimit parse_time_limit(std::string_view text);
 
 // Real machines are often silent for a few seconds, and then continue.
 inline constexpr Duration kShortestReplacementTime = seconds(5);
+// Unless all others stand still meanwhile, and lose nothing with it.
+inline constexpr Duration kSilenceInExactSteps = seconds(3);
 
 struct ClusterOptions {
   NodeId self{0};

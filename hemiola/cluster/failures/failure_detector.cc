@@ -41,11 +41,10 @@ Duration replacement_time(const ReplacementCost& cost, const std::vector<Member>
   const bool can_lose_any = std::ranges::all_of(nodes_by_machine, [&](const auto& machine) {
     return members.size() - machine.second >= min_nodes;
   });
-  double start = cost.start_seconds;
-  if (cost.has_exact_steps && can_lose_any && !members.empty())
-    start /= static_cast<double>(nodes_by_machine.size());
-  return std::max(kShortestReplacementTime,
-                  seconds(start + cost.state_bytes / kAssumedBytesPerSecond));
+  const double transfer = cost.state_bytes / kAssumedBytesPerSecond;
+  if (cost.has_only_exact_steps && can_lose_any && !members.empty())
+    return std::max(kSilenceInExactSteps, seconds(transfer));
+  return std::max(kShortestReplacementTime, seconds(cost.start_seconds + transfer));
 }
 
 void FailureDetector::expect(NodeId peer, Expectation expected, Instant now) {

@@ -45,13 +45,13 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
                              const ClusterOptions& options);
 
 struct ReplacementCost {
-  double start_seconds = 0;  // of a new process
-  double state_bytes = 0;    // that it has to receive
-  bool has_exact_steps = false;
+  double start_seconds = 0;           // of a new process
+  double state_bytes = 0;             // that it has to receive
+  bool has_only_exact_steps = false;  // and no tables
 };
 
 // For ClusterOptions::replacement_time. In exact steps all machines wait for a silent one, but
-// would go on while its replacement starts, if the job can lose it.
+// would go on while its replacement starts, if the job can lose it. Then only the state counts.
 Duration replacement_time(const ReplacementCost& cost, const std::vector<Member>& members,
                           uint32_t min_nodes);
 

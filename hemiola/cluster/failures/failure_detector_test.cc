@@ -19,19 +19,20 @@ TEST(JudgeSilence, A_silent_peer_is_awaited_as_long_as_replacing_it_takes_but_at
   }
 }
 
-TEST(ReplacementTime, Machines_that_can_go_on_in_exact_steps_share_the_cost_of_a_start) {
-  const auto time = [](std::vector<uint64_t> machines, uint32_t min_nodes, bool is_exact) {
+TEST(ReplacementTime, Exact_steps_that_can_go_on_wait_for_3_s_or_as_long_as_the_state_would_take) {
+  const auto time = [](std::vector<uint64_t> machines, uint32_t min_nodes, bool is_exact,
+                       double bytes = 125e6) {
     std::vector<Member> members(machines.size());
     for (size_t n = 0; n < members.size(); ++n) members[n].domain.machine = machines[n];
-    return replacement_time({24, 125e6, is_exact}, members, min_nodes).seconds();
+    return replacement_time({24, bytes, is_exact}, members, min_nodes).seconds();
   };
-  EXPECT_EQ(time({1, 2, 3}, 1, true), 9);
+  EXPECT_EQ(time({1, 2, 3}, 1, true), 3);
+  EXPECT_EQ(time({1, 2, 3}, 1, true, 1.5e9), 12);
   EXPECT_EQ(time({1, 2, 3}, 1, false), 25);
-  EXPECT_EQ(time({1, 2, 2}, 1, true), 13);
+  EXPECT_EQ(time({1, 2, 2}, 1, true), 3);
   EXPECT_EQ(time({1, 2, 2}, 2, true), 25);
   EXPECT_EQ(time({1, 1}, 1, true), 25);
   EXPECT_EQ(time({}, 1, true), 25);
-  EXPECT_EQ(time({1, 2, 3, 4, 5, 6, 7, 8}, 1, true), kShortestReplacementTime.seconds());
 }
 
 TEST(FailureDetector, A_short_silence_causes_no_warning) {

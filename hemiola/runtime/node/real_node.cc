@@ -363,7 +363,9 @@ void RealNode::on_ready(const std::exception* failure) {
                                             std::make_shared<net::ThreadPool>(usable_cores())),
                             is_alone() ? nullptr : std::make_shared<net::MemoryFile>()},
                    .expected_roster = std::move(roster)});
-    cluster_->has_exact_steps = node_->declared().exact_steps().has_value();
+    cluster_->has_only_exact_steps = node_->declared().exact_steps() &&
+                                     !node_->declared().has_exact_tables() &&
+                                     !setup_.engine().sync.averages();
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
     cluster_->state_bytes = node_->declared().state_bytes(setup_.engine().cluster.nodes);

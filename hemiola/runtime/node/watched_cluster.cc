@@ -48,7 +48,7 @@ void WatchedCluster::note_members(const std::vector<Member>& members) {
 // A replacement would start as slowly as this process has.
 void WatchedCluster::update_replacement_time() {
   if (start_seconds_ == 0) return;  // it is not prepared yet
-  const ReplacementCost cost{start_seconds_, state_bytes, has_exact_steps};
+  const ReplacementCost cost{start_seconds_, state_bytes, has_only_exact_steps};
   set_replacement_time(replacement_time(cost, current_members_, min_nodes_));
 }
 

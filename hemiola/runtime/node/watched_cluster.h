@@ -27,7 +27,7 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   // Set this, `averaged_values` and `state_bytes` before the event Prepared.
-  bool has_exact_steps = false;
+  bool has_only_exact_steps = false;
   // The floats in this node's replicas. Each 2^24 allow one more second of silence.
   uint64_t averaged_values = 0;
   // Emit StopRequested at the next request to stop. The signal thread must not: a listener could
