@@ -33,10 +33,11 @@ namespace hemiola {
 
 class Coordinator {
  public:
-  // `options` must outlive this.
-  explicit Coordinator(const ClusterOptions& options)
+  // Both arguments must outlive this.
+  Coordinator(const ClusterOptions& options, Accounts& accounts)
       : options_(options),
-        standbys_(options, membership_),
+        accounts_(accounts),
+        standbys_(options, membership_, accounts),
         planner_(options, membership_, standbys_),
         work_(options, membership_) {}
   Coordinator(const Coordinator&) = delete;
@@ -85,7 +86,10 @@ class Coordinator {
   void admit(Instant now, Outbox& out);
 
   void note_training(uint32_t pass) { work_.note_training(pass); }  // before on_plan()
-  void on_step(const StepSample& step, Instant now) { standbys_.on_step(step, now); }
+  void on_step(const StepSample& step, Instant now) {
+    accounts_.on_step(step);
+    standbys_.on_step(step, now);
+  }
   // Call it after on_tick(). Returns the machines' standings, unless there was nothing to judge.
   std::vector<standbys::Standing> judge_machines(standbys::StateSize state, bool will_rebalance,
                                                  Instant now, Outbox& out);
@@ -159,6 +163,7 @@ class Coordinator {
   std::vector<NodeId> unready() const;
 
   const ClusterOptions& options_;
+  Accounts& accounts_;
   Membership membership_;
   standbys::Standbys standbys_;
   MembershipPlanner planner_;

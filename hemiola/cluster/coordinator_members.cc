@@ -48,7 +48,7 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   if (started) {
     out.log(Level::info,
             arrival + (join.is_loading_data ? " and is loading its data" : " and asks to join"));
-    if (!join.is_loading_data) standbys_.on_join(from, join, out);
+    if (!join.is_loading_data) standbys_.on_join(from, join, now, out);
     return propose_membership(now, out);
   }
   if (early_failure_) return end_after_early_failure(now, out);

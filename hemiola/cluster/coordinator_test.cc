@@ -59,7 +59,8 @@ class CoordinatorTest : public testing::Test {
   ClusterOptions options_;
   Instant now_;
   Outbox out_;
-  Coordinator coordinator_{options_};
+  Accounts accounts_;
+  Coordinator coordinator_{options_, accounts_};
 };
 
 TEST_F(CoordinatorTest, A_second_process_with_the_same_rank_is_refused) {

@@ -97,7 +97,8 @@ using HeartbeatFormat =
     WireFormat<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::instance,
                &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::links,
                &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
-               &Heartbeat::opens_all_links, &Heartbeat::awaited_sum, &Heartbeat::activities>;
+               &Heartbeat::opens_all_links, &Heartbeat::awaited_sum, &Heartbeat::activities,
+               &Heartbeat::hang_limits, &Heartbeat::debts>;
 Bytes Heartbeat::encode() const { return HeartbeatFormat::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) {
   return HeartbeatFormat::read(body);

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/failures/hang_detector.h"
+#include "hemiola/cluster/accounts.h"
 #include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/fingerprints.h"
 #include "hemiola/core/membership.h"
@@ -114,6 +114,8 @@ struct Heartbeat {
   // The round of Reduce for which all workers of the sender are waiting, if any.
   std::optional<uint32_t> awaited_sum;
   Activities activities = 0;  // of the sender's workers; from the leader, of all
+  HangLimits hang_limits;
+  std::vector<Debt> debts;  // from the leader
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);

@@ -29,12 +29,13 @@ class NodeStatus {
   }
 
   void set_activities(NodeId node, Activities activities) { activities_[node] = activities; }
+  Activities activities_of(NodeId node) const {
+    return activities_.contains(node) ? activities_.at(node) : 0;
+  }
   Activities activities_in(const Membership& membership) const {
     if (membership.rank_of(options_.self) != 0u) return leader_status_.activities;
     Activities all = 0;
-    for (const Member& member : membership.members) {
-      if (activities_.contains(member.node)) all |= activities_.at(member.node);
-    }
+    for (const Member& member : membership.members) all |= activities_of(member.node);
     return all;
   }
 

@@ -89,7 +89,7 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(2, 1e6)
       .unit("s");
   s.add("cluster.hang_limit_s", o.hang_limit,
-        "how long the others wait for a program without progress before its node is replaced")
+        "the longest that the others wait for a program without progress, such as the writer's")
       .from(1, 1e6)
       .unit("s");
   s.add("cluster.on_loss", o.survives_failures, {{"continue", true}, {"end", false}},

@@ -24,9 +24,11 @@ enum class ClusterSabotage : uint8_t {
   ignores_quorum,  // any side of a network partition removes the others, however small it is
   // The leader ends a pass while reports of finished blocks are still in flight.
   closes_pass_early,
-  never_opens_all,  // a large job chooses whom to remove without testing its unopened links
-  never_probes,     // a large job that is not on alert tests only links to the leader
-  never_alerts      // the leader of a large job never puts it on alert
+  never_opens_all,      // a large job chooses whom to remove without testing its unopened links
+  never_probes,         // a large job that is not on alert tests only links to the leader
+  never_alerts,         // the leader of a large job never puts it on alert
+  always_admits_again,  // whatever a node has cost
+  never_admits_again    // a node that has once been lost
 };
 
 struct TimeLimit {
@@ -73,7 +75,7 @@ struct ClusterOptions {
   Duration silence_limit = seconds(30);
   // About how long it takes to replace a node, and so how long waiting for a silent one pays.
   Duration replacement_time = seconds(2);
-  Duration hang_limit = seconds(1800);  // for how long a program may hold up the others
+  Duration hang_limit = seconds(1800);  // the longest that a program may hold up the others
   // For how long a healthy node may be too busy to send heartbeats, for example in a loop over a
   // large model. It extends the limits above.
   Duration busy_allowance{};

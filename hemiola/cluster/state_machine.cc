@@ -46,7 +46,7 @@ ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
       calls_(options_, membership_),
       sum_tree_(options_.self, membership_) {
   validate(options_);
-  if (options_.self == joining_.leader) coordinator_.emplace(options_);
+  if (options_.self == joining_.leader) coordinator_.emplace(options_, accounts_);
 }
 
 void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -119,6 +119,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     for (const Member& m : membership_.members) {
       all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
     }
+    keep_accounts(now);
     coordinator_->defer_departures(defers_departures_);
     coordinator_->drain_with(node_.drain);
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
@@ -140,7 +141,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   check_silent_peers(now, out);
   review_links(now, out);
   wait_while_blocked(now, out);
-  leave_if_in_the_way(out);
+  leave_if_in_the_way(now, out);
   if (phase_ == Phase::over) return;
   rebalance_if_due(now, out);
   for (const NodeId peer : connections_.dialled_peers()) {
@@ -154,15 +155,28 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
 }
 
+void ClusterStateMachine::keep_accounts(Instant now) {
+  if (!options_.survives_failures || !calls_.knows_of_work()) return;
+  std::vector<std::optional<Activities>> members;
+  for (const Member& member : membership_.members) {
+    const bool is_silent = detector_.is_overdue(member.node, now) ||
+                           link_monitor_.failed_peers().contains(member.node);
+    members.push_back(is_silent ? std::nullopt : std::optional(status_.activities_of(member.node)));
+  }
+  accounts_.on_tick(members, options_.heartbeat);
+}
+
 Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
   Heartbeat heartbeat = status_.next_heartbeat(coordinates());
   heartbeat.awaited_sum = calls_.awaited_sum();
+  const bool leads = leader() == options_.self;
   heartbeat.activities =
-      leader() == options_.self ? status_.activities_in(membership_) : hang_detector_.activities();
+      leads ? status_.activities_in(membership_) : status_.activities_of(options_.self);
+  heartbeat.hang_limits = hang_detector_.limits;
+  heartbeat.debts = leads ? accounts_.debts(now) : std::vector<Debt>();
   const MemberLinks& links = link_monitor_.links();
   heartbeat.links = links.report(membership_, now);
-  if (!tracks_members() || leader() != options_.self || !heartbeat_plan_.is_large(membership_))
-    return heartbeat;
+  if (!tracks_members() || !leads || !heartbeat_plan_.is_large(membership_)) return heartbeat;
   if (phase_ == Phase::running && !(heartbeat.links.empty() && links.all_good())) {
     heartbeat_plan_.note_trouble(now);
   }
@@ -223,12 +237,14 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_activities(from, heartbeat.activities);
+  hang_detector_.limits.merge(heartbeat.hang_limits);
   status_.set_loading(from, heartbeat.is_loading_data);
   if (coordinates() && generation == membership_.generation) {
     coordinator_->note_awaited_sum(from, heartbeat.awaited_sum);
   }
   if (from != leader()) return;
   if (heartbeat.opens_all_links) open_all_links(now, out);
+  accounts_.adopt(heartbeat.debts, now);
   const bool alert_begins = heartbeat.alert && !status_.leader_status().alert;
   status_.set_leader_status(std::move(heartbeat), now);
   if (alert_begins) choose_heartbeat_peers(now);

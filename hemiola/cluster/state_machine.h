@@ -196,6 +196,7 @@ class ClusterStateMachine : public StateMachine {
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
+  void keep_accounts(Instant now);
   void send_heartbeats(Instant now, Outbox& out);
   void check_silent_peers(Instant now, Outbox& out);
   // What one node notices, most others notice too. So only the most senior member that this node
@@ -251,7 +252,7 @@ class ClusterStateMachine : public StateMachine {
   void on_leave_requested(const LeaveAsked& request, Outbox& out);
   void send_leave_request(Outbox& out);
   void end_after_leaving(Outbox& out);
-  void leave_if_in_the_way(Outbox& out);
+  void leave_if_in_the_way(Instant now, Outbox& out);
   void end_as_hung(Outbox& out);
   void end_with(JobOver outcome, Outbox& out);
 
@@ -271,6 +272,7 @@ class ClusterStateMachine : public StateMachine {
   FailureDetector detector_;
   std::map<NodeId, Level> silence_levels_;  // at which the latest silence of a peer was logged
   HangDetector hang_detector_{options_};
+  Accounts accounts_{options_.sabotage};
   HeartbeatPlan heartbeat_plan_;
   LinkMonitor link_monitor_;
   StoreMonitor store_;

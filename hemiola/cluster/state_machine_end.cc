@@ -1,6 +1,7 @@
 // How the cluster state machine reports failures, leaves the job, and ends.
 
 #include <algorithm>
+#include <utility>
 
 #include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/log_text.h"
@@ -87,7 +88,7 @@ void ClusterStateMachine::send_leave_request(Outbox& out) {
 
 // Called with each heartbeat. A node is in the way if its program hangs, or if a stop would have to
 // wait until it has received the model.
-void ClusterStateMachine::leave_if_in_the_way(Outbox& out) {
+void ClusterStateMachine::leave_if_in_the_way(Instant now, Outbox& out) {
   if (phase_ == Phase::over || !membership_.rank_of(options_.self)) return;
   const bool is_stopping = status_.leader_status().shutting_down;
   stopping_ = is_stopping ? stopping_ + options_.heartbeat : Duration{};
@@ -105,12 +106,18 @@ void ClusterStateMachine::leave_if_in_the_way(Outbox& out) {
   const Activities job = membership_.nodes() > 1 ? status_.activities_in(membership_)
                          : is_awaited            ? kWaiting
                                                  : 0;
-  const auto [action, warning] = hang_detector_.judge(node_.workers(), job, stopping_);
-  status_.set_activities(options_.self, hang_detector_.activities());
+  // A node that lacks the model may have no other donor.
+  const bool needs_node = !options_.survives_failures ||
+                          membership_.nodes() <= std::max(options_.min_nodes, 1u) ||
+                          (job & kLacksModel);
+  const auto [action, warning] =
+      hang_detector_.judge(node_.workers(), {job, stopping_, needs_node});
+  status_.set_activities(options_.self,
+                         hang_detector_.activities() | (node_.lacks_model() ? kLacksModel : 0));
   if (!warning.empty()) report_stall(warning, out);
   if (action == HangDetector::Action::none) return;
   if (action == HangDetector::Action::exit) return end_as_hung(out);
-  was_hung_ = true;
+  if (!std::exchange(was_hung_, true)) send_heartbeats(now, out);  // with the doubled limit
   out.send(leader(), Kind::ask_leave, AskLeave{.hangs = true}.encode());
 }
 

@@ -120,7 +120,7 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
   if (!coordinates()) {
     Membership current = membership_;
     current.begun = current.begun || calls_.knows_of_work();
-    coordinator_.emplace(options_);
+    coordinator_.emplace(options_, accounts_);
     coordinator_->take_over(current, status_.elapsed(now), now);
   }
   coordinator_->exclude(link_monitor_.reasons_for(survivors, own), now, out);

@@ -136,6 +136,7 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   link_monitor_.change_membership(membership, connections_.connected(),
                                   heartbeat_plan_.is_large(membership), now);
   membership_ = std::move(membership);
+  accounts_.on_membership(membership_, now);
   calls_.on_membership_changed();
   sum_tree_ = SumTree(options_.self, membership_);
   phase_ = Phase::connecting;
@@ -144,7 +145,7 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   heartbeat_plan_.end_alert();
   connect_to_members(now, out);
   if (leader() == options_.self) {
-    if (!coordinator_) coordinator_.emplace(options_);
+    if (!coordinator_) coordinator_.emplace(options_, accounts_);
     coordinator_->lead(membership_, elapsed, changed_at_, now, out);
   } else {
     coordinator_.reset();
@@ -272,7 +273,7 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
 void ClusterStateMachine::form_first_membership(Instant now, Outbox& out) {
   store_.clear_absence();
   joining_.members = 0;
-  if (options_.self == NodeId{0} && !coordinator_) coordinator_.emplace(options_);
+  if (options_.self == NodeId{0} && !coordinator_) coordinator_.emplace(options_, accounts_);
   join_through(NodeId{0}, options_.rendezvous, now, out);
 }
 

@@ -51,7 +51,6 @@ class WorkReporter {
 
   void begin(WorkNote::Kind kind, uint64_t round = 0, uint64_t index = 0);
   void describe(std::string_view detail);
-  void end() { begin(WorkNote::Kind::none); }
   void set_loop_end(uint64_t position) {
     if (note_) note_->loop_end = position;
   }

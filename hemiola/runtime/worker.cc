@@ -81,7 +81,7 @@ void Worker::fail(const std::exception& error) {
 
 Result Worker::finish() {
   operations.require_outside_loops("finish()");
-  meter.work.begin(WorkNote::Kind::finish);
+  meter.begin_work(WorkNote::Kind::finish);
   Result outcome{.took_part = false};
   try {
     steps.leave();
@@ -150,9 +150,9 @@ void Worker::once(const std::function<void()>& action) {
       // another.
       std::optional<MeteredWorker::Scope> saving;
       if (is_retry) saving.emplace(meter, record::Activity::saving);
-      meter.work.begin(WorkNote::Kind::once, 0, model.stamps.blocks_before());
+      meter.begin_work(WorkNote::Kind::once, 0, model.stamps.blocks_before());
       has_run = try_action(action, wait);
-      meter.work.end();
+      meter.end_work();
     }
     done = operations.run({.name = "the end of once()", .values = {has_run ? 1.0 : 0.0}})[0] > 0;
   }

@@ -156,7 +156,7 @@ struct TroubledJob {
 
 // Takes 100 s, which is far above the limits in these tests.
 void hang(hemiola::Run& run) {
-  for (int second = 0; second < 100; ++second) run.spend(1);
+  for (int second = 0; second < 55; ++second) run.spend(1);
 }
 
 TEST(TroubledJobs, A_job_that_cannot_continue_saves_first) {

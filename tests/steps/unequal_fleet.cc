@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdio>
 #include <cstring>
 #include <semaphore>
 #include <thread>
@@ -94,11 +95,16 @@ sim::WorldOptions UnequalFleet::world_options() {
     options.computer.speeds.push_back(job_.machines[machine_of_[node.value]].speed);
   }
   options.computer.spread = job_.noise;
-  options.deadline = Instant{} + seconds(50'000);
+  options.deadline = Instant{} + seconds(100'000);
   options.hashes_messages = false;
   options.membership_store = true;
   options.create_process = [this](NodeId node) { return start_process(node); };
   options.after_event = [this] { after_event(); };
+  if (!job_.is_verbose) return options;
+  options.log = [](Instant now, NodeId node, Level, std::string_view line) {
+    std::printf("%9.2f node %u: %s\n", (now - Instant{}).seconds(), node.value,
+                std::string(line).c_str());
+  };
   return options;
 }
 
@@ -109,7 +115,9 @@ std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> UnequalFl
   cluster.address = std::to_string(machine) + "/" + cluster.address;
   cluster.domain = {machine, machine};
   cluster.is_launchers = job_.machines[machine].is_launchers;
-  cluster.replacement_time = kShortestReplacementTime;
+  const bool has_only_exact_steps = !job_.has_table && job_.scheme.empty();
+  cluster.replacement_time = has_only_exact_steps ? kSilenceInExactSteps : kShortestReplacementTime;
+  cluster.sabotage = job_.sabotage;
   const bool joins_later = processes_.size() >= first_nodes_;
   auto& process = *processes_.emplace_back(std::make_unique<runtime::SimulatedNode>(
       setup_,
@@ -129,19 +137,30 @@ void UnequalFleet::train(Run& run, size_t machine) {
   std::vector<float> weights(job_.values), gradient(job_.values);
   for (size_t i = 0; i < gradient.size(); ++i)  // zeros would be compressed to nothing
     gradient[i] = static_cast<float>(mix(i) % 2001) / 1000 - 1;
-  ExactSteps exact = run.exact_steps(
-      {.tensors = {{"weights", weights.size()}},
-       .save = [&] { return std::vector{std::as_bytes(std::span(weights))}; },
-       .load = [&](auto saved) { std::memcpy(weights.data(), saved.data(), saved.size()); },
-       .averaged = {weights}});
+  std::vector<std::byte> ballast(job_.ballast_bytes);
+  ExactSteps exact = run.exact_steps({.tensors = {{"weights", weights.size()}},
+                                      .save =
+                                          [&] {
+                                            return std::vector{std::as_bytes(std::span(weights)),
+                                                               std::as_bytes(std::span(ballast))};
+                                          },
+                                      .load =
+                                          [&](auto saved) {
+                                            job_.before_work(run, machine, FleetWork::loading);
+                                            std::memcpy(weights.data(), saved.data(),
+                                                        weights.size() * sizeof(float));
+                                          },
+                                      .averaged = {weights}});
   for (const uint64_t step : exact.steps(UINT32_MAX)) {
     const bool ends_epoch = job_.epoch_steps > 0 && (step + 1) % job_.epoch_steps == 0;
     for (const uint32_t index : exact.micro_batches(ends_epoch ? 1 : job_.micro_batches)) {
+      job_.before_work(run, machine, FleetWork::micro_batch);
       Random random(mix(step, index));
       for (size_t i = 0; i < kChanging; ++i)
         gradient[i] = weights[i] - 1 - static_cast<float>(random.normal());
       computed_[machine] += exact.contribute({.tensors = {gradient}, .examples = 1});
     }
+    job_.before_work(run, machine, FleetWork::update);
     const std::span<const float> total = exact.is_local() ? gradient : exact.result(0);
     for (size_t i = 0; i < kChanging; ++i) weights[i] -= 0.1F * total[i];
     if (step == step_ends_.size()) step_ends_.push_back(world_->now());
@@ -198,6 +217,14 @@ double UnequalFleet::measure(double least_seconds, uint64_t least_steps) {
   return lasted() / static_cast<double>(step_ends_.size() - 1 - first_measured_);
 }
 
+uint64_t UnequalFleet::steps_in(double time) {
+  const size_t before = step_ends_.size();
+  first_measured_ = std::max<size_t>(before, 1) - 1;
+  is_done_waiting_ = [this, end = world_->now() + seconds(time)] { return world_->now() >= end; };
+  suspend_script_();
+  return step_ends_.size() - before;
+}
+
 double UnequalFleet::longest_step() const {
   double longest = 0;
   for (size_t step = first_measured_ + 1; step < step_ends_.size(); ++step)
@@ -213,6 +240,11 @@ void UnequalFleet::lose(size_t machine) {
 
 void UnequalFleet::set_bandwidth(size_t machine, double bytes_per_second) {
   world_->network().set_bandwidth(machine, bytes_per_second);
+}
+
+void UnequalFleet::cut_off(size_t machine, Duration span) {
+  for (const NodeId node : world_->options().network.access[machine].nodes)
+    world_->inject(sim::freeze(world_->now(), node, span));
 }
 
 void UnequalFleet::slow_down(size_t machine, double factor, Duration span) {

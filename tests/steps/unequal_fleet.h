@@ -25,6 +25,9 @@ struct FleetMachine {
   bool comes_later = false;  // see UnequalFleet::add(); such machines must be the last
 };
 
+// What a program is about to do.
+enum class FleetWork { micro_batch, update, loading };
+
 struct FleetJob {
   std::vector<FleetMachine> machines;
   size_t values = 50'000;
@@ -38,6 +41,11 @@ struct FleetJob {
   bool has_table = false;        // a "step" is then a pass over `micro_batches` blocks
   uint32_t evaluates_every = 0;  // steps; that takes 15 s
   uint32_t epoch_steps = 0;      // if set, the last step of each epoch has one micro-batch
+  size_t ballast_bytes = 0;      // of the state, besides the values
+  // It may spend time, or throw to crash the process.
+  std::function<void(Run&, size_t machine, FleetWork)> before_work = [](Run&, size_t, FleetWork) {};
+  ClusterSabotage sabotage = ClusterSabotage::none;
+  bool is_verbose = false;
 };
 
 class UnequalFleet {
@@ -47,12 +55,14 @@ class UnequalFleet {
 
   // Returns the mean seconds of a step, over at least that many seconds and steps.
   double measure(double seconds = 30, uint64_t steps = 20);
+  uint64_t steps_in(double seconds);
   void settle() { measure(60, 40); }
 
   // Machines are named by their index. Their processes are started again whenever they end.
   void add(size_t machine) { is_there_[machine] = true; }
   void lose(size_t machine);
   void set_bandwidth(size_t machine, double bytes_per_second);
+  void cut_off(size_t machine, Duration span);  // it is silent, and continues afterwards
   void slow_down(size_t machine, double factor, Duration span);
 
   bool takes_part(size_t machine) const;

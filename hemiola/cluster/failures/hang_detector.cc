@@ -16,51 +16,84 @@ bool HangDetector::Stall::becomes_unusual() {
          !std::exchange(was_reported, true);
 }
 
-HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples, Activities job,
-                                          Duration stopping) {
+Duration HangLimits::of(WorkerSample::State work, Duration most) const {
+  const auto kind = static_cast<size_t>(work);
+  const bool has_limit = kind < seconds.size() && seconds[kind] > 0;
+  return has_limit ? std::min(hemiola::seconds(seconds[kind]), most) : most;
+}
+
+void HangLimits::raise(WorkerSample::State work, Duration limit) {
+  const auto kind = static_cast<size_t>(work);
+  if (kind >= seconds.size()) return;
+  seconds[kind] = std::max({seconds[kind], static_cast<uint32_t>(limit.seconds()), kLeastSeconds});
+}
+
+void HangLimits::merge(const HangLimits& other) {
+  std::ranges::transform(seconds, other.seconds, seconds.begin(), std::ranges::max);
+}
+
+HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples, Job job) {
   using enum WorkerSample::State;
   Verdict verdict;
-  const auto warn = [&](Duration waited, const std::string& consequence) {
-    verdict.warning = fmt::format("the others have waited {} for the program of {}, which {}",
-                                  text_of(waited), name_of(options_.self), consequence);
-  };
   workers_.resize(samples.size());
   activities_ = 0;
   for (size_t w = 0; w < samples.size(); ++w) {
-    const auto& [progress, state] = samples[w];
-    Stall& stall = workers_[w].holds_up;
-    if (std::exchange(workers_[w].progress, progress) != progress) {
+    Worker& worker = workers_[w];
+    const WorkerSample before = std::exchange(worker.sample, samples[w]);
+    const auto& [progress, state] = worker.sample;
+    if (progress != before.progress || state != before.state) {
+      limits.raise(before.state, Duration{HangLimits::kFactor * worker.unchanged.ns});
+      worker.unchanged = {};
+      worker.holds_up.end();
+      worker.is_hung = false;
+    }
+    if (progress != before.progress) {
       activities_ |= kProgressing;
-      stall.end();
       continue;
     }
-    activities_ |= state == waiting ? kWaiting : kBusy;
-    if (state == waiting) continue;
-    if (job & kWaiting) stall.length = stall.length + options_.heartbeat;
-    if (stall.becomes_unusual()) {
-      warn(stall.length, fmt::format("may hang; it is replaced after {} (cluster.hang_limit_s)",
-                                     text_of(options_.hang_limit)));
-    }
-    const bool delays_stop = state != saving && std::min(stall.length, stopping) >= kStopGrace;
-    if (!delays_stop && stall.length < options_.hang_limit) continue;
-    if (overdue_ == Duration{}) {
-      if (!(job & kWaiting)) continue;
-      warn(stall.length, delays_stop ? "is removed so that the job can stop"
-                                     : "is removed as hung (cluster.hang_limit_s)");
-    }
-    verdict.action = overdue_ >= kStopGrace && (job & kWaiting) ? Action::exit : Action::leave;
+    activities_ |= state == waiting ? kWaiting : state >= writing ? kServing : kBusy;
+    worker.unchanged = worker.unchanged + options_.heartbeat;
+    if (state != waiting) judge_busy(worker, job, verdict);
   }
   overdue_ = verdict.action == Action::none ? Duration{} : overdue_ + options_.heartbeat;
-
-  job |= activities_;
-  if (job & kProgressing) standstill_.end();
-  if (job == kBusy || job == kWaiting) standstill_.length = standstill_.length + options_.heartbeat;
-  if (standstill_.becomes_unusual()) {
-    verdict.warning =
-        fmt::format("no node has made progress for {}; {} is {}", text_of(standstill_.length),
-                    name_of(options_.self), job == kBusy ? "in its program" : "waiting");
-  }
+  judge_standstill(job.activities | activities_, verdict);
   return verdict;
+}
+
+void HangDetector::judge_busy(Worker& worker, Job job, Verdict& verdict) {
+  const WorkerSample::State work = worker.sample.state;
+  const bool is_awaited = job.activities & kWaiting;
+  Stall& stall = worker.holds_up;
+  const auto warn = [&](const std::string& consequence) {
+    verdict.warning = fmt::format("the others have waited {} for the program of {}, which {}",
+                                  text_of(stall.length), name_of(options_.self), consequence);
+  };
+  const Duration limit =
+      job.needs_node ? options_.hang_limit : limits.of(work, options_.hang_limit);
+  if (is_awaited) stall.length = stall.length + options_.heartbeat;
+  if (stall.becomes_unusual()) warn("may hang; it is replaced after " + text_of(limit));
+  const bool delays_stop =
+      work != WorkerSample::State::saving && std::min(stall.length, job.stopping) >= kStopGrace;
+  if (!worker.is_hung && is_awaited && stall.length >= limit) {
+    worker.is_hung = true;
+    limits.raise(work, limit + limit);
+    warn(limit == options_.hang_limit
+             ? "is removed as hung (cluster.hang_limit_s)"
+             : "is removed as hung, because no such work has taken nearly as long");
+  }
+  if (!worker.is_hung && !(delays_stop && (is_awaited || overdue_ > Duration{}))) return;
+  if (!worker.is_hung && overdue_ == Duration{}) warn("is removed so that the job can stop");
+  verdict.action = overdue_ >= kStopGrace && is_awaited ? Action::exit : Action::leave;
+}
+
+void HangDetector::judge_standstill(Activities job, Verdict& verdict) {
+  if (job & kProgressing) return standstill_.end();
+  const bool is_busy = job & (kBusy | kServing), is_waiting = job & kWaiting;
+  if (is_busy != is_waiting) standstill_.length = standstill_.length + options_.heartbeat;
+  if (!standstill_.becomes_unusual()) return;
+  verdict.warning =
+      fmt::format("no node has made progress for {}; {} is {}", text_of(standstill_.length),
+                  name_of(options_.self), is_busy ? "in its program" : "waiting");
 }
 
 }  // namespace hemiola

@@ -4,8 +4,12 @@
 // Each node judges only itself, so the leader is no special case. With every heartbeat it samples
 // its workers, and learns through the leader what the others do. Time is counted in samples, so it
 // does not pass while the process is suspended.
+//
+// A program may hold up the others for a multiple of the longest time that its kind of work has
+// taken on any node. If that was too little, the next program gets twice as long.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -16,18 +20,46 @@
 namespace hemiola {
 
 struct WorkerSample {
-  enum class State : uint8_t { computing, saving, waiting };
+  enum class State : uint8_t {
+    // Each of these has a limit of its own.
+    micro_batch,  // or a block
+    evaluation,   // of a block
+    update,       // any other code of the program
+    download,     // of a sum from a device
+    loading,      // a new process gets to the job's position, and loads the state
+    // These may take as long as ClusterOptions::hang_limit, because another node would need as
+    // long.
+    writing,  // the writer's code outside its micro-batches, and once()
+    saving,
+
+    waiting
+  };
   uint64_t progress = 0;  // changes with every step and call
   State state = State::waiting;
 };
 
 // A set of what some workers have done since the previous sample. Those without progress have
-// either waited for others or been busy.
+// waited for others, been busy, or done work for the whole job, such as saving.
 using Activities = uint8_t;
-inline constexpr Activities kProgressing = 1, kWaiting = 2, kBusy = 4;
+inline constexpr Activities kProgressing = 1, kWaiting = 2, kBusy = 4, kServing = 8;
+inline constexpr Activities kLacksModel = 16;  // of a node
 
 // For how long a node may hold up a job that is stopping, and how long it then has to leave.
 inline constexpr Duration kStopGrace = seconds(10);
+
+// They only grow, and spread with the heartbeats.
+struct HangLimits {
+  static constexpr uint32_t kLeastSeconds = 60;
+  static constexpr uint32_t kFactor = 5;
+
+  // By WorkerSample::State. A single block may be a whole evaluation, so until one has ended there
+  // is no limit, which 0 stands for.
+  std::array<uint32_t, 5> seconds = {kLeastSeconds, 0, kLeastSeconds, kLeastSeconds, kLeastSeconds};
+
+  Duration of(WorkerSample::State work, Duration most) const;
+  void raise(WorkerSample::State work, Duration limit);
+  void merge(const HangLimits& other);
+};
 
 class HangDetector {
  public:
@@ -40,13 +72,19 @@ class HangDetector {
     Action action = Action::none;
     std::string warning;  // if not empty, it is logged with the program's stack
   };
+  struct Job {
+    Activities activities = 0;  // of all members
+    Duration stopping = {};     // for how long it has been stopping, if it is
+    // Without this node it would have to stop, so only ClusterOptions::hang_limit applies.
+    bool needs_node = false;
+  };
 
   explicit HangDetector(const ClusterOptions& options) : options_(options) {}
 
-  // `job` covers all members. `stopping` is for how long the job has been stopping, if it is.
-  Verdict judge(std::span<const WorkerSample> workers, Activities job, Duration stopping);
+  Verdict judge(std::span<const WorkerSample> workers, Job job);
 
   Activities activities() const { return activities_; }
+  HangLimits limits;
 
  private:
   // How long a condition has held without progress.
@@ -59,9 +97,14 @@ class HangDetector {
     bool becomes_unusual();
   };
   struct Worker {
-    uint64_t progress = 0;
-    Stall holds_up;  // it was busy while another worker waited
+    WorkerSample sample;
+    Duration unchanged;  // for how long that has been its sample
+    Stall holds_up;      // it was busy while another worker waited
+    bool is_hung = false;
   };
+
+  void judge_busy(Worker& worker, Job job, Verdict& verdict);
+  void judge_standstill(Activities job, Verdict& verdict);
 
   const ClusterOptions& options_;
   std::vector<Worker> workers_;

@@ -18,7 +18,7 @@ class HangDetectorTest : public testing::Test {
     Seconds warnings;
     for (int second = 0; second <= length; ++second) {
       const auto verdict =
-          detector_.judge({&worker_, 1}, job, seconds(std::max(0, second - stop_at)));
+          detector_.judge({&worker_, 1}, {job, seconds(std::max(0, second - stop_at)), is_needed_});
       if (!verdict.warning.empty()) warnings.push_back(second);
       action_ = verdict.action;
     }
@@ -27,11 +27,38 @@ class HangDetectorTest : public testing::Test {
 
   ClusterOptions options_;
   HangDetector detector_{options_};
-  WorkerSample worker_{0, WorkerSample::State::computing};
+  WorkerSample worker_{0, WorkerSample::State::writing};
+  bool is_needed_ = false;
   Action action_ = Action::none;
 };
 
-TEST_F(HangDetectorTest, A_node_is_named_after_a_minute_and_ten_times_its_longest_delay) {
+TEST_F(HangDetectorTest,
+       Work_gets_a_minute_or_five_times_its_longest_time_and_twice_that_after_a_removal) {
+  worker_.state = WorkerSample::State::micro_batch;
+  EXPECT_EQ(stall(200, kBusy), Seconds{60});  // all nodes compile
+  stall(999, kWaiting);
+  EXPECT_EQ(action_, Action::none);
+
+  worker_.state = WorkerSample::State::download;
+  stall(59, kWaiting);
+  EXPECT_EQ(action_, Action::none);
+  worker_.state = WorkerSample::State::update;
+  stall(60, kWaiting);
+  EXPECT_EQ(action_, Action::leave);
+  EXPECT_EQ(detector_.limits.of(worker_.state, seconds(1800)), seconds(120));
+  EXPECT_EQ(detector_.limits.of(WorkerSample::State::micro_batch, seconds(1800)), seconds(1800));
+}
+
+TEST_F(HangDetectorTest, The_first_evaluation_and_a_node_that_the_job_needs_get_the_whole_limit) {
+  for (const auto work : {WorkerSample::State::evaluation, WorkerSample::State::update}) {
+    worker_.state = work;
+    is_needed_ = work == WorkerSample::State::update;
+    stall(1799, kWaiting);
+    EXPECT_EQ(action_, Action::none);
+  }
+}
+
+TEST_F(HangDetectorTest, The_writer_is_named_after_a_minute_and_ten_times_its_longest_delay) {
   EXPECT_EQ(stall(70, kWaiting), Seconds{60});
   EXPECT_EQ(stall(1799, kWaiting), Seconds{700});
   EXPECT_EQ(action_, Action::none);

@@ -14,20 +14,12 @@ using Role = Machine::Role;
 using Outcome = Verdict::Outcome;
 
 constexpr Duration kPersistence = seconds(30), kLongestGap = seconds(120);
-// A standby is reviewed after this time, times 4 for each dismissal, and at the earliest after its
-// last trial has been earned back 100 times.
-constexpr double kReviewSeconds = 60, kCostFactor = 100;
+constexpr double kReviewSeconds = 60;  // at least, between two measurements of a link
 // A probe may cost the job a second.
 constexpr Duration kBetweenReviews = seconds(100), kLongestStepThatProbesSpoil = seconds(10);
-constexpr uint32_t kMostCountedDismissals = 4;
 // The members' links are measured again if the step has changed by the first factor, but not more
 // than once a minute unless it has grown by the second.
 constexpr double kChangedStep = 1.25, kCollapse = 4;
-
-Instant review_after(uint32_t dismissals, double cost, Instant now) {
-  const double backoff = kReviewSeconds * std::pow(4, std::min(dismissals, kMostCountedDismissals));
-  return now + seconds(std::max(backoff, kCostFactor * cost));
-}
 
 bool is_new_problem(const Verdict& verdict, const Verdict& earlier) {
   return verdict.cause != Verdict::Cause::none &&
@@ -150,17 +142,35 @@ void Standbys::on_link_measured(NodeId from, const LinkMeasured& measured, Insta
   (probe.is_from_second ? record.machine.link_to_second : record.machine.link) =
       Link{measured.round_trip, measured.bytes_per_second};
   if (!probe.is_from_second) record.last_bandwidth = measured.bytes_per_second;
-  if (record.machine.role == Role::standby)
-    record.review_at = std::max(record.review_at, review_after(record.dismissals, 0, now));
+  record.review_at = now + seconds(kReviewSeconds);
 }
 
-void Standbys::on_join(NodeId node, const Join& join, Outbox& out) const {
+void Standbys::bar_if_in_debt(const Join& join, Instant now, Outbox& out) {
+  if (!accounts_.bars(join.domain.machine, join.rank, now)) return void(barred_.erase(join.rank));
+  const std::string text = accounts_.explain(join.as_member(), now);
+  const auto [told, is_news] = barred_.try_emplace(join.rank);
+  if (is_news) out.log(Level::warning, text);
+  if (std::exchange(told->second, text) != text)
+    out.send(join.rank, Kind::standby, Standby{text}.encode());
+}
+
+std::optional<NodeId> Standbys::debtor_to_dismiss(uint32_t min_nodes) const {
+  const auto node = accounts_.member_to_dismiss();
+  if (!node || options_.admits_all || membership_.nodes() <= min_nodes) return std::nullopt;
+  return membership_.members[*membership_.rank_of(*node)].is_launchers ? std::nullopt : node;
+}
+
+void Standbys::on_join(NodeId node, const Join& join, Instant now, Outbox& out) {
+  barred_.erase(node);
+  bar_if_in_debt(join, now, out);
+  if (barred_.contains(node)) return;
   const auto found = records_.find(join.domain.machine);
   if (found == records_.end() || found->second.standing.verdict.outcome != Outcome::waits) return;
   out.send(node, Kind::standby, Standby{found->second.standing.text}.encode());
 }
 
 bool Standbys::admits(const Join& join) const {
+  if (barred_.contains(join.rank)) return false;
   if (!(options_.has_steps || is_judging_) || options_.admits_all || join.is_launchers) return true;
   const auto found = records_.find(join.domain.machine);
   if (found == records_.end()) return false;
@@ -189,7 +199,8 @@ std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Jo
     note(member.node, member).machine.nodes += !leaving.contains(member.node);
   std::vector<MachineId> ids = present_;
   for (const auto& [node, join] : joining) {
-    if (join.is_loading_data || records_[join.domain.machine].machine.role != Role::standby)
+    if (join.is_loading_data || barred_.contains(node) ||
+        records_[join.domain.machine].machine.role != Role::standby)
       continue;
     Record& record = note(node, join.as_member());
     Machine& machine = record.machine;
@@ -204,6 +215,13 @@ std::vector<Standbys::MachineId> Standbys::take_census(const std::map<NodeId, Jo
       forget_measurements(machine);
   }
   return ids;
+}
+
+bool Standbys::is_due_for_review(MachineId id, Instant now) const {
+  const Record& record = records_.at(id);
+  const auto must_wait = [&](NodeId node) { return accounts_.wait_of(id, node, now) > Duration{}; };
+  return record.machine.role == Role::standby && record.machine.link && now >= record.review_at &&
+         !record.nodes.empty() && std::ranges::none_of(record.nodes, must_wait);
 }
 
 void Standbys::take_measurements(const Pace& pace, Instant now) {
@@ -222,8 +240,8 @@ void Standbys::take_measurements(const Pace& pace, Instant now) {
     if (machine.role != Role::standby) machine.speeds.clear();
     if (machine.role != Role::standby && forgets_links)
       machine.link = machine.link_to_second = std::nullopt;
-    const bool is_due = machine.role == Role::standby && machine.link && now >= record.review_at;
-    if (is_due && (!reviewed || record.review_at < reviewed->review_at)) reviewed = &record;
+    if (is_due_for_review(id, now) && (!reviewed || record.review_at < reviewed->review_at))
+      reviewed = &record;
   }
   if (reviewed && now >= next_review_at_) {
     forget_measurements(reviewed->machine);
@@ -259,19 +277,29 @@ void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
   const auto steps = steps_ - record.steps_at_admission;
   const double cost = (now - record.admitted_at).seconds() - steps * verdict.step_without;
   record.machine.step_with = verdict.step_with;
-  record.review_at =
-      review_after(++record.dismissals, record.machine.role == Role::on_trial ? cost : 0, now);
+  record.review_at = now;
+  const double of_node =
+      record.machine.role == Role::on_trial ? cost / static_cast<double>(record.nodes.size()) : 0;
+  for (const NodeId node : record.nodes) accounts_.charge_slowdown(node, of_node);
 }
 
 Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
                                    const std::set<NodeId>& leaving, StateSize state, Instant now,
                                    Outbox& out) {
+  const uint32_t min_nodes = std::max({options_.min_nodes, state.nodes_for_tables, 1u});
+  std::erase_if(barred_, [&](const auto& entry) {
+    return membership_.nodes() < min_nodes || !joining.contains(entry.first);
+  });
+  for (const auto& [node, join] : joining) {
+    if (!join.is_loading_data && membership_.nodes() >= min_nodes) bar_if_in_debt(join, now, out);
+  }
+  if (const auto debtor = debtor_to_dismiss(min_nodes)) return {.dismissed = {*debtor}};
   // Without steps, a program need not loop over blocks at all, and nobody may wait for that.
   is_judging_ = options_.has_steps || (last_step_at_ && now - *last_step_at_ < kLongestGap);
   if (!is_judging_) return {};
   const std::vector<MachineId> ids = take_census(joining, leaving);
   if (ids.size() < 2) return {};
-  Fleet fleet{.min_nodes = std::max({options_.min_nodes, state.nodes_for_tables, 1u}),
+  Fleet fleet{.min_nodes = min_nodes,
               .reason_for_min_nodes = state.nodes_for_tables > options_.min_nodes
                                           ? Override::memory
                                           : Override::min_nodes,

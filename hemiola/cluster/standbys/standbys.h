@@ -3,10 +3,11 @@
 // one leaves the job, and its launcher starts it again.
 //
 // Machines must not come and go with the noise. A verdict that reverses an earlier one therefore
-// has to hold for some time, and the measurements of a standby are forgotten, so that it gets
-// another chance, at intervals that grow with each dismissal.
+// has to hold for some time. The measurements of a standby are forgotten, so that it gets another
+// chance, when its account allows (cluster/accounts.h). A node that is in debt for its failures is
+// not judged at all until then.
 //
-// A new leader knows nothing of this, and measures again.
+// A new leader knows only the debts, and measures again.
 #pragma once
 
 #include <map>
@@ -41,24 +42,24 @@ struct StateSize {
 
 class Standbys {
  public:
-  // Both arguments must outlive this. `membership` is always the coordinator's current one.
-  Standbys(const ClusterOptions& options, const Membership& membership)
-      : options_(options), membership_(membership) {}
+  // All arguments must outlive this. `membership` is always the coordinator's current one.
+  Standbys(const ClusterOptions& options, const Membership& membership, Accounts& accounts)
+      : options_(options), membership_(membership), accounts_(accounts) {}
 
   void on_membership_changed(Instant now);
   void on_step(StepSample step, Instant now);
   // The program is between two loops over blocks, so no pass is overdue.
   void on_pause(Instant now) { meter_.on_pause(now); }
   void on_link_measured(NodeId from, const LinkMeasured& measured, Instant now);
-  // Tells a new process if its machine is known to wait.
-  void on_join(NodeId node, const Join& join, Outbox& out) const;
+  // Tells a new process if it is known to wait.
+  void on_join(NodeId node, const Join& join, Instant now, Outbox& out);
 
   // Whether the node may join at the next boundary.
   bool admits(const Join& join) const;
 
   struct Changes {
-    std::vector<NodeId> dismissed;    // members that must leave
-    std::vector<Standing> standings;  // of all machines, or of none if nothing was judged
+    std::vector<NodeId> dismissed;         // members that must leave
+    std::vector<Standing> standings = {};  // of all machines, or of none if nothing was judged
   };
   // Call it with each heartbeat while the workers run and the membership may change. `leaving` are
   // the members that have asked to leave.
@@ -77,7 +78,6 @@ class Standbys {
     Instant admitted_at = {}, review_at = {};
     double steps_at_admission = 0;
     double last_bandwidth = 0;  // for the user, also after `machine.link` was forgotten
-    uint32_t dismissals = 0;
     uint32_t restored_routes = 0;  // the most that its nodes have reported
   };
   struct Probe {
@@ -88,6 +88,8 @@ class Standbys {
   };
 
   void restart_meter();
+  void bar_if_in_debt(const Join& join, Instant now, Outbox& out);
+  std::optional<NodeId> debtor_to_dismiss(uint32_t min_nodes) const;
   // The machines that are there, in the order of Fleet::machines.
   std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
                                      const std::set<NodeId>& leaving);
@@ -100,9 +102,13 @@ class Standbys {
   void apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, size_t machine,
              Record& record, Changes& changes, Instant now, Outbox& out);
   void dismiss(Record& record, const Verdict& verdict, Instant now);
+  bool is_due_for_review(MachineId id, Instant now) const;
 
   const ClusterOptions& options_;
   const Membership& membership_;
+  Accounts& accounts_;
+  std::map<NodeId, std::string>
+      barred_;  // the waiting nodes that are in debt, and what they were told
   std::map<MachineId, Record> records_;
   std::vector<MachineId> present_;   // in order of seniority
   std::vector<uint64_t> instances_;  // of the nodes that `meter_` measures, by rank

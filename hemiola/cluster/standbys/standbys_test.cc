@@ -10,7 +10,8 @@ TEST(StandbyRoutes, A_standby_is_measured_again_once_for_each_restored_route) {
   const ClusterOptions options{.has_steps = true};
   const Membership membership{Generation{1}, {{NodeId{0}, "a/0", 1, {}, 1, {1, 1}}}};
   Join join{.rank = NodeId{1}, .workers = 1, .instance = 2, .address = "b/1", .domain = {2, 2}};
-  Standbys standbys(options, membership);
+  Accounts accounts;
+  Standbys standbys(options, membership, accounts);
   Instant now;
   standbys.on_membership_changed(now);
   const auto count_probes = [&] {

@@ -90,7 +90,7 @@ void BlockPass::open_client(WorkerGeneration& generation) {
 }
 
 const Work* BlockPass::take_block(WorkerGeneration& generation) {
-  generation.meter.work.end();
+  generation.meter.end_work();
   generation.meter.work.set_in_collective(true);
   std::optional<PassTotals> totals = operations_.begin(generation);
   if (!totals && !generation.blocks.is_open(position_.pass())) {
@@ -106,7 +106,7 @@ const Work* BlockPass::take_block(WorkerGeneration& generation) {
     if (auto work = options_.plan.blocks.empty() ? std::nullopt : generation.blocks.next()) {
       work->epoch = position_.epoch() ? position_.epoch()->index : loops_;
       current_ = {*work, generation.port.now(), generation.blocked()};
-      generation.meter.work.begin(
+      generation.meter.begin_work(
           options_.only_reads ? WorkNote::Kind::evaluation : WorkNote::Kind::block, loops_,
           work->block);
       sums_.clear();

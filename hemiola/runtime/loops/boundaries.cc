@@ -14,6 +14,7 @@ void Boundaries::start() {
     position_.start(generation.log(), generation.node.joined_running_job);
     if (program_.exists()) program_.fetch(generation);
   });
+  meter_.set_loading(position_.target() != nullptr);
   model_.start(position_.target() != nullptr);
 }
 
@@ -35,6 +36,7 @@ void Boundaries::arrive(bool continues_loop) {
   program_.load(continues_loop);
   after_mark();
   model_.load();
+  meter_.set_loading(false);
   if (after_arrival) std::exchange(after_arrival, nullptr)();
 }
 

@@ -155,9 +155,11 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
 NodeLink Node::link_for_cluster() {
   const auto sample_workers = [this] {
     std::vector<WorkerSample> samples;
-    for (const auto& worker : workers_) samples.push_back(worker->meter.sample());
+    const bool has_writer = state_ && state_->generation() && state_->generation()->has_writer;
+    for (const auto& worker : workers_)
+      samples.push_back(worker->meter.sample(has_writer && samples.empty()));
     // A device that hangs is treated as a program that hangs.
-    if (state_ && state_->waits_for_device()) samples[0].state = WorkerSample::State::computing;
+    if (state_ && state_->waits_for_device()) samples[0].state = WorkerSample::State::download;
     return samples;
   };
   return {.lacks_model = [this] { return state_->lacks_model() || state_->lacks_rows(); },

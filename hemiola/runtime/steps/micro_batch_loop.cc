@@ -50,7 +50,7 @@ std::optional<uint32_t> MicroBatchLoop::next() {
   if (computing_) {
     pushes_.begin_micro_batch();
     meter_.begin_micro_batch(model_.steps_done(), model_.micro_batches());
-    meter_.work.begin(WorkNote::Kind::micro_batch, model_.steps_done(), *computing_);
+    meter_.begin_work(WorkNote::Kind::micro_batch, model_.steps_done(), *computing_);
   }
   return computing_;
 }
@@ -92,7 +92,7 @@ void MicroBatchLoop::require_valid(const Contribution& contribution) const {
 bool MicroBatchLoop::contribute(const Contribution& contribution) {
   require_valid(contribution);
   const uint32_t index = *std::exchange(computing_, std::nullopt);
-  meter_.work.end();
+  meter_.end_work();
   std::vector<steps::RowGradient> rows = pushes_.end_micro_batch();
   if (model_.is_local()) {
     local_.add(contribution);

@@ -49,12 +49,27 @@ record::Activity MeteredWorker::switch_to(record::Activity activity) {
   return sampled_->activity.exchange(activity);
 }
 
-WorkerSample MeteredWorker::sample() const {
+WorkerSample MeteredWorker::sample(bool is_writer) const {
   using enum WorkerSample::State;
-  const record::Activity activity = sampled_->activity;
-  if (sampled_->is_in_call || activity == record::Activity::paused)
-    return {sampled_->progress, waiting};
-  return {sampled_->progress, activity == record::Activity::saving ? saving : computing};
+  const auto state = [&] {
+    const record::Activity activity = sampled_->activity;
+    if (sampled_->is_in_call || activity == record::Activity::paused) return waiting;
+    if (activity == record::Activity::saving) return saving;
+    switch (sampled_->kind.load()) {
+      case WorkNote::Kind::micro_batch:
+      case WorkNote::Kind::block:
+        return micro_batch;
+      case WorkNote::Kind::evaluation:
+        return evaluation;
+      case WorkNote::Kind::once:
+      case WorkNote::Kind::finish:
+        return writing;
+      case WorkNote::Kind::none:
+        break;
+    }
+    return sampled_->is_loading ? loading : is_writer ? writing : update;
+  };
+  return {sampled_->progress, state()};
 }
 
 void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {

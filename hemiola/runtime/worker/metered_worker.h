@@ -39,7 +39,15 @@ class MeteredWorker {
     if (recorder_) recorder_->observe_pause(began, averages);
   }
 
-  WorkerSample sample() const;  // may be called in any thread
+  // For the supervisor and the hang detector.
+  void begin_work(WorkNote::Kind kind, uint64_t round = 0, uint64_t index = 0) {
+    work.begin(kind, round, index);
+    sampled_->kind.store(kind, std::memory_order_relaxed);
+  }
+  void end_work() { begin_work(WorkNote::Kind::none); }
+  void set_loading(bool is_loading) { sampled_->is_loading = is_loading; }
+
+  WorkerSample sample(bool is_writer) const;  // may be called in any thread
 
   class Scope {
    public:
@@ -94,7 +102,8 @@ class MeteredWorker {
  private:
   struct Sampled {
     std::atomic<uint64_t> progress = 0;
-    std::atomic<bool> is_in_call = false;
+    std::atomic<bool> is_in_call = false, is_loading = false;
+    std::atomic<WorkNote::Kind> kind = WorkNote::Kind::none;
     std::atomic<record::Activity> activity = record::Activity::paused;
 
     // Only one thread writes, so this needs no locked instruction.

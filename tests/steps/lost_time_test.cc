@@ -1,0 +1,154 @@
+// Lost time as an oracle: one machine of four has a lasting fault, and over a day the job must take
+// nearly as many steps as the other three would alone. A machine that is only preempted, and a job
+// that is only awkward, must keep all their machines.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <cstdio>
+#include <stdexcept>
+
+#include "hemiola/core/random.h"
+#include "tests/steps/awkward.h"
+#include "tests/steps/unequal_fleet.h"
+#include "tests/support/seeds.h"
+
+namespace hemiola::test {
+namespace {
+
+constexpr double kHour = 3600, kDay = 24 * kHour;
+
+enum Fault : uint64_t {
+  kHangsInMicroBatch,
+  kHangsInUpdate,
+  kHangsInLoading,
+  kStalls,
+  kCrashes,
+  kDiesAfterLoading,
+  kFlaps,
+  kLinkCollapses,
+  kFaults,
+  kIsPreempted,  // which is no fault of the machine
+};
+
+// A step takes about 3 s, and the state 2 s.
+FleetJob job_of(size_t machines, uint64_t seed) {
+  const FleetMachine machine{.up = 500'000, .down = 500'000};
+  return {.machines = std::vector(machines, machine),
+          .values = 64,
+          .micro_batches = 12,
+          .micro_batch_seconds = 1,
+          .seed = seed,
+          .ballast_bytes = 1'000'000,
+          .is_verbose = machines == 4 && seeds(2, 2).size() == 1};
+}
+
+// Relative to three healthy machines.
+double speed_with(Fault fault, uint64_t seed, double duration,
+                  ClusterSabotage sabotage = ClusterSabotage::none) {
+  static const double step_of_three = [] {
+    double step = 0;
+    UnequalFleet::run(job_of(3, 1), [&](UnequalFleet& fleet) { step = fleet.measure(kHour); });
+    return step;
+  }();
+  Random random(mix(seed, fault));
+  // Nothing tells the writer's stalls from its evaluations.
+  const size_t bad = fault == kStalls ? 1 + random.below(3) : random.below(4);
+  const double chance = std::array{1.0, 0.2, 0.02}[random.below(3)];
+  const double stall = random.uniform(5, 55), period = random.uniform(10, 200);
+  bool has_begun = false;
+
+  FleetJob job = job_of(4, seed);
+  job.sabotage = sabotage;
+  job.before_work = [&](Run& run, size_t machine, FleetWork work) {
+    if (machine != bad || !has_begun) return;
+    const bool is_loading = work == FleetWork::loading;
+    const bool strikes = is_loading || random.chance(chance);
+    const bool is_update = work == FleetWork::update, is_micro_batch = !is_update && !is_loading;
+    const bool hangs = (fault == kHangsInMicroBatch && is_micro_batch) ||
+                       (fault == kHangsInUpdate && is_update) ||
+                       (fault == kHangsInLoading && is_loading);
+    while (hangs && strikes) run.spend(kHour);
+    if (fault == kStalls && is_update && strikes) run.spend(stall);
+    if (strikes && (fault == kCrashes ? is_micro_batch : fault == kDiesAfterLoading && is_loading))
+      throw std::runtime_error("planted");
+  };
+  uint64_t steps = 0;
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+    fleet.steps_in(random.uniform(10, kHour));
+    has_begun = true;
+    if (fault == kLinkCollapses) fleet.set_bandwidth(bad, random.uniform(10, 1'000));
+    for (double time = 0; time < duration;) {
+      const auto run_for = [&](double span) { steps += fleet.steps_in(span), time += span; };
+      const bool needs_new_process = fault == kHangsInLoading || fault == kDiesAfterLoading;
+      if (fault == kIsPreempted || (needs_new_process && time == 0)) {
+        fleet.lose(bad);
+        run_for(20);
+        fleet.add(bad);
+      }
+      if (fault == kFlaps) fleet.cut_off(bad, seconds(std::min(stall / 4, period / 2)));
+      run_for(std::min(fault == kIsPreempted ? random.uniform(60, 900) : period, duration - time));
+    }
+  });
+  return static_cast<double>(steps) * step_of_three / duration;
+}
+
+TEST(LostTime, Over_a_day_a_machine_with_a_lasting_fault_costs_at_most_three_hundredths) {
+  for (const uint64_t seed : seeds(kFaults, 3 * kFaults)) {
+    const std::string replay_hint = replay(seed);
+    const double speed = speed_with(static_cast<Fault>(seed % kFaults), seed, kDay);
+    std::printf("  fault %lu: %.1f %%\n", seed % kFaults, 100 * speed);
+    EXPECT_GE(speed, 0.97) << replay_hint;
+  }
+}
+
+TEST(LostTime, A_machine_that_is_preempted_again_and_again_stays_welcome) {
+  for (const uint64_t seed : seeds(2, 20))
+    EXPECT_GE(speed_with(kIsPreempted, seed, 3 * kHour), 1.2) << replay(seed);
+}
+
+TEST(LostTime, The_oracles_catch_a_job_that_always_admits_again_and_one_that_never_does) {
+  for (const Fault fault : {kHangsInLoading, kDiesAfterLoading})
+    EXPECT_LT(speed_with(fault, 1, kHour, ClusterSabotage::always_admits_again), 0.9);
+  EXPECT_LT(speed_with(kIsPreempted, 1, kHour, ClusterSabotage::never_admits_again), 1.1);
+}
+
+TEST(LostTime, An_awkward_job_loses_no_node) {
+  constexpr double kMicroBatch = 0.3;  // so that compiling takes up to 90 s, and evaluating 150 s
+  for (const uint64_t seed : seeds(3, 40)) {
+    std::vector<Awkward> processes;
+    for (uint64_t machine = 0; machine < 4; ++machine) processes.emplace_back(mix(seed, machine));
+    uint64_t updates = 0;
+    FleetJob job = job_of(4, seed);
+    job.micro_batch_seconds = kMicroBatch;
+    job.settings = {"cluster.admit=all"};
+    job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
+      if (work == FleetWork::micro_batch)
+        run.spend(processes[machine].next_compilation() * kMicroBatch);
+      if (work == FleetWork::update && run.is_writer() && ++updates % 100 == 0)
+        run.spend(Awkward::kEvaluation * kMicroBatch);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.steps_in(3 * kHour);
+      EXPECT_EQ(fleet.generation(), 1u) << replay(seed);
+    });
+  }
+}
+
+TEST(LostTime, A_silent_machine_costs_exact_steps_about_three_seconds) {
+  for (size_t machine = 0; machine < 4; ++machine) {
+    FleetJob job{.machines = std::vector<FleetMachine>(4), .values = 64, .seed = machine};
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.steps_in(10);
+      fleet.cut_off(machine, seconds(2.5));
+      fleet.steps_in(120);
+      EXPECT_EQ(fleet.generation(), 1u);
+      fleet.cut_off(machine, seconds(100));
+      fleet.steps_in(20);
+      EXPECT_LT(fleet.longest_step(), 4);
+      EXPECT_FALSE(fleet.takes_part(machine));
+    });
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::test
