@@ -79,7 +79,7 @@ def test_five_workers_with_kills_a_freeze_and_joins_match_a_single_process(alone
     assert all(map(os.path.islink, ["killed", "leader_killed", "frozen"]))
     assert events("nodes_changed")[-1]["nodes_joined"] >= 3
     assert outcome() == (*alone, 5)
-    assert "unregistered state" in output  # the warning of node 1's drift
+    assert output.count("not bitwise reproducible") == 1  # because of node 1
 
 
 def test_two_workers_that_restart_from_a_checkpoint_match_a_single_process(alone):

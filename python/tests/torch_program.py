@@ -168,7 +168,7 @@ def main(plan):
               "random": [random.random(), np.random.rand(), torch.rand(()).item()]}
 
     if node == 1:
-        model.words.weight.data[0, 0] += 1e-3  # as if this machine had rounded differently
+        model.words.weight.data *= 1.1  # too much to be left for later, too little for a verdict
     train(None)
     Path(f"result.{os.getpid()}.json").write_text(json.dumps([result, hash_of(model)]))
     print(result["hash"])
