@@ -79,6 +79,7 @@ class Coordinator {
   void note_awaited_sum(NodeId node, std::optional<uint32_t> round) {
     work_.note_awaited_sum(node, round);
   }
+  void note_silent(std::set<NodeId> nodes) { planner_.set_silent(std::move(nodes)); }
   void pause() { work_.pause(); }
   bool has_node_to_admit() const { return planner_.has_node_to_admit(); }
   bool has_waiting_node() const { return planner_.has_node_to_admit(true); }

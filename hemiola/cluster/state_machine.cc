@@ -119,6 +119,9 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     for (const Member& m : membership_.members) {
       all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
     }
+    std::set<NodeId> silent = connections_.connected();
+    std::erase_if(silent, [&](NodeId peer) { return !detector_.is_overdue(peer, now); });
+    coordinator_->note_silent(std::move(silent));
     keep_accounts(now);
     coordinator_->defer_departures(defers_departures_);
     coordinator_->drain_with(node_.drain);

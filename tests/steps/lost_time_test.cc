@@ -150,5 +150,22 @@ TEST(LostTime, A_silent_machine_costs_exact_steps_about_three_seconds) {
   }
 }
 
+TEST(LostTime, A_waiting_machine_that_has_gone_silent_is_admitted_only_when_it_answers_again) {
+  FleetJob job{.machines = {{}, {}, {.comes_later = true}},
+               .values = 64,
+               .micro_batch_seconds = 2,
+               .settings = {"cluster.admit=all"}};
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+    fleet.measure(1, 1);  // a step of 16 s begins
+    fleet.add(2);
+    fleet.steps_in(5);
+    fleet.cut_off(2, seconds(100));
+    fleet.steps_in(90);
+    EXPECT_EQ(fleet.generation(), 1u);
+    fleet.steps_in(90);
+    EXPECT_TRUE(fleet.takes_part(2));
+  });
+}
+
 }  // namespace
 }  // namespace hemiola::test

@@ -44,6 +44,8 @@ class MembershipPlanner {
     return joining_.insert_or_assign(node, join).second;
   }
   bool drop_joining(NodeId node) { return joining_.erase(node) > 0; }
+  // These are not admitted, because all would then wait for them.
+  void set_silent(std::set<NodeId> joining) { silent_ = std::move(joining); }
   bool has_node_to_admit(bool counts_standbys = false) const;
   // See AdmitNodes. The request holds until the next membership.
   void request_admission() { is_admitting_ = true; }
@@ -90,6 +92,9 @@ class MembershipPlanner {
     bool logged_as_postponed = false;
   };
 
+  bool is_ready(const Join& join) const {
+    return !join.is_loading_data && !silent_.contains(join.rank);
+  }
   Membership next_membership(Stage stage) const;
   void submit(Membership next, Instant now, Outbox& out);
 
@@ -97,6 +102,7 @@ class MembershipPlanner {
   const Membership& membership_;
   const standbys::Standbys& standbys_;
   std::map<NodeId, Join> joining_;
+  std::set<NodeId> silent_;
   std::set<NodeId> removed_;
   std::set<NodeId> excluded_;
   std::set<NodeId> interrupted_;
