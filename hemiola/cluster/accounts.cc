@@ -184,7 +184,7 @@ std::string Accounts::explain(const Member& node, Instant now) const {
       "it "
       "is tried again in {}",
       node.description(), human_seconds(std::ceil(-account.balance)), text_of(account.cause),
-      human_seconds(60 * minutes));
+      fmt::format("{:.0f} min", minutes));
 }
 
 std::optional<NodeId> Accounts::member_to_dismiss() const {

@@ -158,8 +158,9 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
 }
 
+// A node is not to blame for the time in which the job is unable to remove it.
 void ClusterStateMachine::keep_accounts(Instant now) {
-  if (!options_.survives_failures || !calls_.knows_of_work()) return;
+  if (!options_.survives_failures || !calls_.knows_of_work() || blocked_) return;
   std::vector<std::optional<Activities>> members;
   for (const Member& member : membership_.members) {
     const bool is_silent = detector_.is_overdue(member.node, now) ||

@@ -63,6 +63,7 @@ class UnequalFleet {
   void lose(size_t machine);
   void set_bandwidth(size_t machine, double bytes_per_second);
   void cut_off(size_t machine, Duration span);  // it is silent, and continues afterwards
+  void lose_store(Duration span) { world_->inject(sim::store_outage(world_->now(), span)); }
   void slow_down(size_t machine, double factor, Duration span);
 
   bool takes_part(size_t machine) const;

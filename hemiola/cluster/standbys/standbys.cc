@@ -154,6 +154,13 @@ void Standbys::bar_if_in_debt(const Join& join, Instant now, Outbox& out) {
     out.send(join.rank, Kind::standby, Standby{text}.encode());
 }
 
+void Standbys::bar_debtors(const std::map<NodeId, Join>& joining, Instant now, Outbox& out) {
+  std::erase_if(barred_, [&](const auto& entry) { return !joining.contains(entry.first); });
+  for (const auto& [node, join] : joining) {
+    if (!join.is_loading_data) bar_if_in_debt(join, now, out);
+  }
+}
+
 std::optional<NodeId> Standbys::debtor_to_dismiss(uint32_t min_nodes) const {
   const auto node = accounts_.member_to_dismiss();
   if (!node || options_.admits_all || membership_.nodes() <= min_nodes) return std::nullopt;
@@ -287,12 +294,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
                                    const std::set<NodeId>& leaving, StateSize state, Instant now,
                                    Outbox& out) {
   const uint32_t min_nodes = std::max({options_.min_nodes, state.nodes_for_tables, 1u});
-  std::erase_if(barred_, [&](const auto& entry) {
-    return membership_.nodes() < min_nodes || !joining.contains(entry.first);
-  });
-  for (const auto& [node, join] : joining) {
-    if (!join.is_loading_data && membership_.nodes() >= min_nodes) bar_if_in_debt(join, now, out);
-  }
+  bar_debtors(membership_.nodes() < min_nodes ? std::map<NodeId, Join>() : joining, now, out);
   if (const auto debtor = debtor_to_dismiss(min_nodes)) return {.dismissed = {*debtor}};
   // Without steps, a program need not loop over blocks at all, and nobody may wait for that.
   is_judging_ = options_.has_steps || (last_step_at_ && now - *last_step_at_ < kLongestGap);

@@ -77,7 +77,7 @@ class Standbys {
     std::optional<Instant> reversed_since = {};  // the verdict has contradicted `standing`
     Instant admitted_at = {}, review_at = {};
     double steps_at_admission = 0;
-    double last_bandwidth = 0;  // for the user, also after `machine.link` was forgotten
+    double last_bandwidth = 0;     // for the user, also after `machine.link` was forgotten
     uint32_t restored_routes = 0;  // the most that its nodes have reported
   };
   struct Probe {
@@ -89,6 +89,8 @@ class Standbys {
 
   void restart_meter();
   void bar_if_in_debt(const Join& join, Instant now, Outbox& out);
+  void bar_debtors(const std::map<NodeId, Join>& joining, Instant now,
+                   Outbox& out);  // and no others
   std::optional<NodeId> debtor_to_dismiss(uint32_t min_nodes) const;
   // The machines that are there, in the order of Fleet::machines.
   std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
