@@ -48,6 +48,7 @@ def test_its_kernels_move_a_gradient_as_far_as_those_of_real_models():
     job = Job("-c", """if True:
         import torch
         from awkward_program import *
+        torch.autograd.set_multithreading_enabled(False)  # its thread would race with the exit
         model, distances = make_model(), []
         for example in make_examples()[:20]:
             gradients = []
