@@ -481,7 +481,7 @@ def test_a_restart_does_not_begin_with_the_edited_module_of_the_launcher(network
     if is_alone:
         assert exit_codes(fleet.launcher) == [1] and "--resume" in log_of(home)
         return
-    fleet.wait_until(lambda: "on launcher differs from node 0 on other" in log_of(home))
+    fleet.wait_until(lambda: re.search(r"on launcher differs from node . on other", log_of(home)))
     write_module("FACTOR = 1", home)
     fleet.wait_for_training(home, other)
     fleet.finish(*agents)
