@@ -147,7 +147,8 @@ def test_so_do_the_nodes_of_separate_agents(monkeypatch):
                           text=True) as launcher:
         address = next(line for line in launcher.stderr if "hemiola join" in line).split()[3]
         assert subprocess.run([*COMMAND, "join", address, *SHOW_GPUS]).returncode == 0
-        assert sorted(launcher.stdout.read().split()) == ["sees=0/0", "sees=1/0"]
+        seen = [line.split()[-1] for line in launcher.stdout]  # after the name of the machine
+        assert sorted(seen) == ["sees=0/0", "sees=1/0"]
 
 
 def test_a_node_keeps_its_gpu_when_another_vanishes():
