@@ -101,7 +101,7 @@ def test_the_page_runs():
 @pytest.mark.parametrize("option", ["--listen=7070", "--hosts=a,b"])
 def test_ray_alone_chooses_the_machines(option):
     job = Job(numpy_program.__file__, nodes=2, options=["--on=ray", option])
-    assert job.wait() == 1 and "leave out --listen and --hosts" in job.output
+    assert job.wait() == 1 and "leave out --listen, --hosts" in job.output
 
 
 def test_a_built_in_model_trains_and_resumes_without_a_shared_disk(on_own_disk):

@@ -469,7 +469,7 @@ def test_missing_data_fail_the_job(here):
 def test_hosts_are_reached_over_ssh_and_a_killed_node_is_replaced(here):
     pathlib.Path(here.write("ssh", SSH)).chmod(0o755)
     assert run(here, "hemiola run --hosts localhost,127.0.0.1 -n 3 --ssh ./ssh cluster.admit=all "
-               "./probe kill 1") == "right\n"
+               "./probe kill 1").endswith("] right\n")
     hosts = sorted((here.folder / "hosts").read_text().split())
     assert hosts == ["127.0.0.1", "localhost"]
 
