@@ -1,5 +1,7 @@
 #include "hemiola/agent/membership_server.h"
 
+#include "hemiola/control/messages.h"
+
 namespace hemiola::fleet {
 
 void MembershipServer::watch(std::vector<pollfd>& fds) const {
@@ -22,7 +24,7 @@ void MembershipServer::serve(const std::function<void(MembershipFrame)>& on_prop
 
 // A node whose socket is full is suspended, and connects again when it continues.
 void MembershipServer::publish(const Membership& membership) {
-  if (membership.generation == membership_.generation) return;
+  if (as_text(encode_membership(membership)) == as_text(encode_membership(membership_))) return;
   membership_ = membership;
   clients_.remove_if([this](const Client& client) { return !send_to(client); });
 }

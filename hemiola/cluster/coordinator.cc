@@ -106,6 +106,11 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant c
   propose_membership(now, out);
 }
 
+void Coordinator::expect(std::vector<Member> started, Instant now, Outbox& out) {
+  gate_.set_started(std::move(started));
+  propose_membership(now, out);
+}
+
 void Coordinator::take_over(const Membership& membership, Duration elapsed, Instant now) {
   membership_ = membership;
   work_.set_clock(elapsed, now);
@@ -240,7 +245,8 @@ void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox&
 
 void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out) {
   if (is_ending()) return;
-  if (phase_ != Phase::gathering && from != options_.self && !membership_.has(from)) {
+  const bool is_dispensable = phase_ != Phase::gathering || may_begin_without(from);
+  if (is_dispensable && from != options_.self && !membership_.has(from)) {
     planner_.drop_joining(from);
     out.log(Level::warning, name_of(from) + " failed while joining: " + failed.text);
     return;
@@ -260,7 +266,7 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
 void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outbox& out) {
   const bool was_joining = planner_.drop_joining(node);
   if (phase_ == Phase::gathering) {
-    if (!was_joining || early_failure_) return;
+    if (!was_joining || early_failure_ || gate_.is_supervised()) return;
     out.log(Level::warning, name_of(node) + " disconnected before the job started (" + why +
                                 "): waiting for it to reconnect");
   } else if (phase_ == Phase::ending) {
@@ -272,19 +278,17 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
   }
 }
 
-void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading,
-                          std::optional<Instant> all_heard) {
-  log_long_wait(awaited(loading), now, out);
+void Coordinator::on_tick(Instant now, Outbox& out, std::optional<Instant> all_heard) {
+  log_long_wait(awaited(), now, out);
   const Duration in_phase = now - phase_since_;
   const auto unready_nodes = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
-  const bool any_loading =
-      std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); });
-  if (any_loading || planner_.is_blocked()) excused_until_ = now;
+  if (planner_.is_blocked()) excused_until_ = now;
   if (phase_ == Phase::gathering && early_failure_) {
     end_after_early_failure(now, out);
   } else if (phase_ == Phase::gathering && !planner_.is_pending()) {
-    if (in_phase < options_.join_timeout) return;
-    end(Result::retryable, judge_absence(absent(), options_).reason, now, out);
+    if (gate_.is_supervised() || !gate_.lacks_nodes() || in_phase < options_.join_timeout)
+      return propose_first_membership(now, out);
+    end(Result::retryable, judge_absence(gate_.absent(), options_).reason, now, out);
   } else if (phase_ == Phase::connecting &&
              now - std::max(phase_since_, excused_until_) >= options_.join_timeout) {
     const std::string reason = judge_unready(unready_nodes, options_).reason;

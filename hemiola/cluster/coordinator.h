@@ -1,8 +1,8 @@
 // The decisions that need a single authority: who is a member, when training starts, and why the
-// job ends. The coordinator runs on the leader, or on node 0 before there is a membership. It talks
-// to all nodes by messages, including its own. Its phases are:
+// job ends. The coordinator runs on the leader, or on the founder before there is a membership. It
+// talks to all nodes by messages, including its own. Its phases are:
 //
-//   gathering   waits until all of the job's initial nodes have asked to join
+//   gathering   waits for the first nodes to get ready (membership/start_gate.h)
 //   connecting  a membership is in force; waits until every node is ready
 //   running     the workers train; each new membership leads back to connecting
 //   ending      the other nodes have been told why the job ends; waits for their confirmations
@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "hemiola/cluster/membership/membership_planner.h"
+#include "hemiola/cluster/membership/start_gate.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
 #include "hemiola/cluster/work/work_coordinator.h"
@@ -39,12 +40,17 @@ class Coordinator {
         accounts_(accounts),
         standbys_(options, membership_, accounts),
         planner_(options, membership_, standbys_),
+        gate_(options, planner_),
         work_(options, membership_) {}
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
 
   // Begins to gather the nodes of a job that has no membership yet.
   void begin(Instant now) { phase_since_ = now; }
+  // The launcher has started other processes than before.
+  void expect(std::vector<Member> started, Instant now, Outbox& out);
+  // Whether others may begin the job if this node cannot.
+  bool may_begin_without(NodeId node) const { return gate_.has_other_machine(node); }
   // Call this when a membership whose first member is this node takes effect. The job has run for
   // `elapsed`. `changed_at` is when this node learnt of the change, before it stopped its workers.
   void lead(const Membership& membership, Duration elapsed, Instant changed_at, Instant now,
@@ -67,10 +73,9 @@ class Coordinator {
   void on_up(NodeId node) { disconnected_.erase(node); }
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
-  // Called about once per heartbeat period. `loading` has the nodes that are still loading data.
-  // `all_heard` is the oldest of the members' latest heartbeats; the default is `now`.
-  void on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading = {},
-               std::optional<Instant> all_heard = {});
+  // Called about once per heartbeat period. `all_heard` is the oldest of the members' latest
+  // heartbeats; the default is `now`.
+  void on_tick(Instant now, Outbox& out, std::optional<Instant> all_heard = {});
   // The plan comes from a worker of this node. No block of the pass is assigned before this call.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
   void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {
@@ -151,16 +156,15 @@ class Coordinator {
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
+  void propose_first_membership(Instant now, Outbox& out);
   void end_after_removal(size_t remaining, Instant now, Outbox& out);
   void let_hung_node_leave(NodeId node, Instant now, Outbox& out);
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
   void end_after_early_failure(Instant now, Outbox& out);
   // What the job is waiting for, as text. Empty if nothing.
-  std::string awaited(const std::set<NodeId>& loading) const;
+  std::string awaited() const;
   // Logs that once, when it has been the same for ClusterOptions::log_wait.
   void log_long_wait(std::string awaited, Instant now, Outbox& out);
-  // The initial nodes that have not asked to join yet.
-  std::vector<NodeId> absent() const;
   std::vector<NodeId> unready() const;
 
   const ClusterOptions& options_;
@@ -168,14 +172,15 @@ class Coordinator {
   Membership membership_;
   standbys::Standbys standbys_;
   MembershipPlanner planner_;
+  StartGate gate_;
   WorkCoordinator work_;
 
   Phase phase_ = Phase::gathering;
   Instant phase_since_;
   std::string awaited_;
   std::optional<Instant> awaited_since_;  // empty once that wait is logged
-  // Time before this does not count towards the timeout for getting ready, because a member was
-  // still loading its data or the membership was about to change.
+  // Time before this does not count towards the timeout for getting ready, because the membership
+  // was about to change.
   Instant excused_until_;
   std::optional<EarlyFailure> early_failure_;
 
@@ -186,7 +191,7 @@ class Coordinator {
   bool defers_departures_ = false;
   Drainer drain_ = [](auto) { return Drain::complete; };
   std::vector<NodeId> dismissed_;  // they are being drained
-  bool has_logged_full_ = false;
+  bool has_logged_full_ = false, has_logged_absence_ = false;
   std::string shutdown_reason_;  // why the job ends early; empty if it does not
   // How the job ends if too few nodes are left.
   struct Removal {

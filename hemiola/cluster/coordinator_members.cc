@@ -27,7 +27,8 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   const bool started = phase_ != Phase::gathering;
   // Forget any request of an earlier process of that node. If this node closed the connection
   // itself, it has not noticed that process's failure.
-  if (started && options_.survives_failures) planner_.drop_joining(from);
+  const bool was_present = wants_to_join(from);
+  if ((started && options_.survives_failures) || gate_.is_supervised()) planner_.drop_joining(from);
   std::optional<std::string> why = refusal(options_, from, join, planner_.joining());
   if (!why && phase_ == Phase::ending) return out.send(from, Kind::end, end_message_);
   if (!why && started && !options_.survives_failures) {
@@ -42,7 +43,7 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
     out.log(Level::info, "refused: " + refused->reason);  // the launcher reports it
     return out.send(from, Kind::end, refused->encode());
   }
-  const bool is_new = planner_.add_joining(from, join);
+  planner_.add_joining(from, join);
   const std::string arrival =
       name_of(from) + " has connected with " + number_of(join.workers, "worker");
   if (started) {
@@ -52,21 +53,32 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
     return propose_membership(now, out);
   }
   if (early_failure_) return end_after_early_failure(now, out);
-  if (!is_new) return;
-  const size_t present = options_.nodes - absent().size();  // spare nodes do not count
-  if (from != options_.self) {
-    out.log(Level::info, fmt::format("{} ({} of {} nodes)", arrival, present, options_.nodes));
+  if (!was_present && from != options_.self) {
+    const size_t all = gate_.expected().size();  // spare nodes do not count
+    out.log(Level::info,
+            fmt::format("{} ({} of {} nodes)", arrival, all - gate_.absent().size(), all));
   }
-  if (present == options_.nodes) propose_membership(now, out);
+  propose_membership(now, out);
 }
 
 void Coordinator::propose_membership(Instant now, Outbox& out) {
   using Stage = MembershipPlanner::Stage;
-  if (phase_ == Phase::gathering) planner_.propose(Stage::gathering, now, out);
+  if (phase_ == Phase::gathering) propose_first_membership(now, out);
   if (phase_ == Phase::connecting) planner_.propose(Stage::connecting, now, out);
   if (phase_ == Phase::running) {
     planner_.propose(is_shutting_down() ? Stage::stopping : Stage::running, now, out);
   }
+}
+
+void Coordinator::propose_first_membership(Instant now, Outbox& out) {
+  if (early_failure_ || !gate_.is_open(now)) return;
+  const std::vector<NodeId> late = gate_.unready();
+  if (!late.empty() && !std::exchange(has_logged_absence_, true)) {
+    out.log(Level::warning, fmt::format("the job begins without {}, which may join later: the "
+                                        "others have been ready for {}",
+                                        names_of(late), text_of(now - *gate_.ready_since())));
+  }
+  planner_.propose(MembershipPlanner::Stage::gathering, now, out);
 }
 
 void Coordinator::admit(Instant now, Outbox& out) {
@@ -214,30 +226,26 @@ std::vector<standbys::Standing> Coordinator::judge_machines(standbys::StateSize 
 }
 
 void Coordinator::end_after_early_failure(Instant now, Outbox& out) {
-  std::vector<NodeId> missing = absent();
+  std::vector<NodeId> missing = gate_.absent();
   std::erase_if(missing, [&](NodeId n) { return n == early_failure_->from || n == options_.self; });
   if (missing.empty() || now - early_failure_->since >= kWaitAfterEarlyFailure) {
     end(Result::failed, early_failure_->reason, now, out, early_failure_->code);
   }
 }
 
-std::string Coordinator::awaited(const std::set<NodeId>& loading) const {
+std::string Coordinator::awaited() const {
   if (phase_ == Phase::running) return work_.awaited();
-  if (phase_ == Phase::gathering && !absent().empty()) {
-    return fmt::format("{}; {} of {} nodes have connected", names_of(absent()),
-                       planner_.joining().size(), options_.nodes);
-  }
-  auto unready_nodes = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
-  if (unready_nodes.empty()) return "";
-  const char* detail = " to connect to all other nodes and to get the model";
-  if (std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); })) {
-    std::erase_if(unready_nodes, [&](NodeId n) { return !loading.contains(n); });
-    // If all nodes are still loading, none is waiting for another.
-    if (unready_nodes.size() == membership_.participants()) return "";
-    detail = unready_nodes.size() == 1 ? ", which is still loading its data"
-                                       : ", which are still loading their data";
-  }
-  return names_of(unready_nodes) + detail;
+  if (phase_ == Phase::connecting && !unready().empty())
+    return names_of(unready()) + " to connect to all other nodes and to get the model";
+  if (phase_ != Phase::gathering) return "";
+  const size_t all = gate_.expected().size();
+  if (const auto absent = gate_.absent(); !absent.empty())
+    return fmt::format("{}; {} of {} nodes have connected", names_of(absent), all - absent.size(),
+                       all);
+  const std::vector<NodeId> loading = gate_.unready();
+  if (loading.empty() || loading.size() == all) return "";  // none is waiting for another
+  return names_of(loading) + (loading.size() == 1 ? ", which is still loading its data"
+                                                  : ", which are still loading their data");
 }
 
 void Coordinator::log_long_wait(std::string awaited, Instant now, Outbox& out) {
@@ -247,14 +255,6 @@ void Coordinator::log_long_wait(std::string awaited, Instant now, Outbox& out) {
   out.log(Level::warning,
           fmt::format("waiting {} for {}", text_of(now - *awaited_since_), awaited_));
   awaited_since_.reset();
-}
-
-std::vector<NodeId> Coordinator::absent() const {
-  std::vector<NodeId> nodes;
-  for (uint32_t n = 0; n < options_.nodes; ++n) {
-    if (!wants_to_join(NodeId{n})) nodes.push_back(NodeId{n});
-  }
-  return nodes;
 }
 
 std::vector<NodeId> Coordinator::unready() const {

@@ -273,7 +273,7 @@ TEST_F(ElasticJobTest, A_node_leaves_only_after_all_members_have_been_heard_sinc
   const Instant before = now_;
   now_ = now_ + milliseconds(1);
   send(0, Kind::ask_leave, AskLeave{}.encode());
-  coordinator_.on_tick(now_ + seconds(1), out_, {}, before);
+  coordinator_.on_tick(now_ + seconds(1), out_, before);
   EXPECT_EQ(accept(), "");
   wait(seconds(1));
   EXPECT_EQ(accept(), "1.11 2.12");
@@ -288,7 +288,7 @@ TEST_F(ElasticJobTest, A_postponed_request_to_leave_does_not_hasten_a_later_one)
   const Instant all_heard = now_;
   now_ = now_ + milliseconds(1);
   send(0, Kind::ask_leave, AskLeave{}.encode());
-  coordinator_.on_tick(now_ + seconds(1), out_, {}, all_heard);
+  coordinator_.on_tick(now_ + seconds(1), out_, all_heard);
   EXPECT_EQ(accept(), "");
   wait(seconds(1));
   EXPECT_EQ(accept(), "1.11 2.12");

@@ -186,6 +186,14 @@ void Harness::start(uint32_t node) {
   if (options_[node].survives_failures) run(node, MembershipStored{stored_.back()});
 }
 
+void Harness::list_started(const Membership& started) {
+  if (stored_.size() > 1) return;
+  stored_[0] = started;
+  for (uint32_t to = 0; to < nodes_.size(); ++to) {
+    if (nodes_[to].core) queues_[{to, to}].push_back(MembershipStored{started});
+  }
+}
+
 void Harness::start_all() {
   for (uint32_t n = 0; n < nodes_.size(); ++n) start(n);
 }

@@ -52,6 +52,8 @@ class Harness {
   ClusterOptions& options(uint32_t node) { return options_[node]; }
   void start(uint32_t node);
   void start_all();
+  // What the store answers until it has a membership.
+  void list_started(const Membership& started);
 
   // Delivers the next event of a random connection. Returns false if there is none.
   bool deliver_one(Random& random);

@@ -79,7 +79,7 @@ struct WireFormat {
 using JoinFormat =
     WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
                &Join::address, &Join::job_summary, &Join::is_loading_data, &Join::data,
-               &Join::domain, &Join::is_launchers, &Join::restored_routes>;
+               &Join::domain, &Join::is_launchers, &Join::restored_routes, &Join::waits_for_others>;
 Bytes Join::encode() const { return JoinFormat::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);
@@ -95,10 +95,10 @@ std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyFormat::read
 
 using HeartbeatFormat =
     WireFormat<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::instance,
-               &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::links,
-               &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
-               &Heartbeat::opens_all_links, &Heartbeat::awaited_sum, &Heartbeat::activities,
-               &Heartbeat::hang_limits, &Heartbeat::debts>;
+               &Heartbeat::shutting_down, &Heartbeat::links, &Heartbeat::roll_call,
+               &Heartbeat::answers, &Heartbeat::alert, &Heartbeat::opens_all_links,
+               &Heartbeat::awaited_sum, &Heartbeat::activities, &Heartbeat::hang_limits,
+               &Heartbeat::debts>;
 Bytes Heartbeat::encode() const { return HeartbeatFormat::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) {
   return HeartbeatFormat::read(body);

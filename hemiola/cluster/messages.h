@@ -51,7 +51,8 @@ struct Join {
   DataFingerprint data;
   FailureDomain domain = {};
   bool is_launchers = false;
-  uint32_t restored_routes = 0;  // see Gateway::restored_routes()
+  uint32_t restored_routes = 0;    // see Gateway::restored_routes()
+  Duration waits_for_others = {};  // see StartGate; 0 for ClusterOptions::join_timeout
 
   Member as_member() const { return {rank, address, workers, {}, instance, domain, is_launchers}; }
   Bytes encode() const;
@@ -104,7 +105,6 @@ struct Heartbeat {
   Duration elapsed;     // from the leader: how long the job has run
   uint64_t instance = 0;
   bool shutting_down = false;  // the job is stopping early, so no more blocks are assigned
-  bool is_loading_data = false;
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did

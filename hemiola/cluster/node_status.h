@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <utility>
 
 #include "hemiola/cluster/messages.h"
@@ -13,20 +12,7 @@ namespace hemiola {
 class NodeStatus {
  public:
   // `options` must outlive this object.
-  explicit NodeStatus(const ClusterOptions& options) : options_(options) {
-    set_loading(options.self, options.loads_data_first);
-  }
-
-  // The nodes that are still loading their data, possibly including this one.
-  const std::set<NodeId>& loading() const { return loading_; }
-  bool is_loading() const { return loading_.contains(options_.self); }
-  void set_loading(NodeId node, bool loading) {
-    if (loading) {
-      loading_.insert(node);
-    } else {
-      loading_.erase(node);
-    }
-  }
+  explicit NodeStatus(const ClusterOptions& options) : options_(options) {}
 
   void set_activities(NodeId node, Activities activities) { activities_[node] = activities; }
   Activities activities_of(NodeId node) const {
@@ -59,13 +45,11 @@ class NodeStatus {
     heartbeat.answers = 0;
     heartbeat.number = ++heartbeats_;
     heartbeat.instance = options_.instance;
-    heartbeat.is_loading_data = is_loading();
     return heartbeat;
   }
 
  private:
   const ClusterOptions& options_;
-  std::set<NodeId> loading_;
   std::map<NodeId, Activities> activities_;
   Heartbeat leader_status_;
   Instant leader_status_time_;

@@ -69,7 +69,7 @@ void declare(Settings& s, ClusterOptions& o) {
         "memory that each node may use; 0: its share of the machine or of its control group")
       .from(0, 1e9);
   s.add("cluster.join_timeout_s", o.join_timeout,
-        "how long to wait for all nodes to join before the job fails")
+        "how long a start waits for hosts, and for further nodes if the job has tables")
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.say_wait_s", o.log_wait,

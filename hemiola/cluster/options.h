@@ -24,11 +24,13 @@ enum class ClusterSabotage : uint8_t {
   ignores_quorum,  // any side of a network partition removes the others, however small it is
   // The leader ends a pass while reports of finished blocks are still in flight.
   closes_pass_early,
-  never_opens_all,      // a large job chooses whom to remove without testing its unopened links
-  never_probes,         // a large job that is not on alert tests only links to the leader
-  never_alerts,         // the leader of a large job never puts it on alert
-  always_admits_again,  // whatever a node has cost
-  never_admits_again    // a node that has once been lost
+  never_opens_all,       // a large job chooses whom to remove without testing its unopened links
+  never_probes,          // a large job that is not on alert tests only links to the leader
+  never_alerts,          // the leader of a large job never puts it on alert
+  always_admits_again,   // whatever a node has cost
+  never_admits_again,    // a node that has once been lost
+  begins_only_with_all,  // of the nodes that have been started
+  begins_at_once         // when enough nodes are ready
 };
 
 struct TimeLimit {
@@ -52,7 +54,7 @@ struct ClusterOptions {
   // by the number of nodes if they all run on this machine.
   double memory_mb = 0;
   std::string address;     // where the peers of this node reach it
-  std::string rendezvous;  // the address at which node 0 listens
+  std::string rendezvous;  // of node 0, which is the founder unless the store names another
   FailureDomain domain;
   bool is_launchers = false;  // see Member
 
@@ -111,9 +113,11 @@ struct ClusterOptions {
   uint32_t state_machines = 0;
   // The node starts while it is still loading its data, and the event Prepared follows.
   bool loads_data_first = false;
+  Duration age_of_process{};  // at the first event
 
   // Identifies the run. The node that creates the first membership stores it there.
   std::string run;
+  bool may_found = true;  // it knows from which checkpoint the run begins
 
   Duration end_wait = seconds(1);  // how long nodes wait for each other when the job ends
   // A worker or node that waits for others longer than this logs what it is waiting for.

@@ -46,6 +46,7 @@ ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
       calls_(options_, membership_),
       sum_tree_(options_.self, membership_) {
   validate(options_);
+  joining_.is_loading_data = options_.loads_data_first;
   if (options_.self == joining_.leader) coordinator_.emplace(options_, accounts_);
 }
 
@@ -125,7 +126,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     keep_accounts(now);
     coordinator_->defer_departures(defers_departures_);
     coordinator_->drain_with(node_.drain);
-    coordinator_->on_tick(now, out, status_.loading(), all_heard);
+    coordinator_->on_tick(now, out, all_heard);
     status_.set_leader_status(coordinator_->status(now), now);
     if (phase_ == Phase::running && !store_.unreachable_since()) {
       if (auto standings =
@@ -154,7 +155,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   }
   log_wait_to_join(now, out);
   report_load_failure(now, out);
-  if (store_.is_membership_gone(now)) form_first_membership(now, out);
+  if (store_.is_membership_gone(now)) form_first_membership({}, now, out);
   out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
 }
 
@@ -242,7 +243,6 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_activities(from, heartbeat.activities);
   hang_detector_.limits.merge(heartbeat.hang_limits);
-  status_.set_loading(from, heartbeat.is_loading_data);
   if (coordinates() && generation == membership_.generation) {
     coordinator_->note_awaited_sum(from, heartbeat.awaited_sum);
   }
@@ -264,8 +264,8 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
       silence_levels_[peer] = level_of_trouble(peer, now);
       out.log(silence_levels_[peer], verdict.reason);
     } else if (options_.survives_failures && !membership_.has(peer)) {
-      // A silent peer that is not a member delays nobody. The exception is node 0 before the first
-      // membership, because no other node can take its place.
+      // A silent peer that is not a member delays nobody. The exception is the founder, in case
+      // no other node can take its place.
       const bool forms_first_membership =
           phase_ == Phase::joining && peer == leader() && !store_.has_seen_membership();
       if (forms_first_membership && now - joining_.waiting_since >= options_.join_timeout) {
@@ -335,7 +335,6 @@ void ClusterStateMachine::on_peer_up(NodeId peer, Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_peer_lost(const PeerLost& lost, Instant now, Outbox& out) {
   connections_.on_disconnected(lost.peer);
-  status_.set_loading(lost.peer, false);
   std::erase_if(deferred_requests_,
                 [&](const auto& entry) { return entry.first.first == lost.peer; });
   detector_.forget(lost.peer);

@@ -142,10 +142,12 @@ class ClusterStateMachine : public StateMachine {
     NodeId leader{0};  // the presumed leader, used until this node has a membership
     std::string leader_address;
     bool requested = false;
+    bool is_loading_data = false;
     bool is_standby = false;
     Instant waiting_since;  // to be admitted
     bool is_wait_logged = false;
-    size_t members = 0;  // of the job that it wants to join, as the store has them
+    Duration waits_for_others;  // see Join
+    size_t members = 0;         // of the job that it wants to join, as the store has them
   };
   // How far this node has come towards starting work under the current membership.
   struct Readiness {
@@ -219,7 +221,7 @@ class ClusterStateMachine : public StateMachine {
   void start(const Start& start, Instant now, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
   void on_stored(const Membership& membership, Instant now, Outbox& out);
-  void form_first_membership(Instant now, Outbox& out);
+  void form_first_membership(std::vector<Member> started, Instant now, Outbox& out);
   void restore_membership(Generation stored, Outbox& out);
 
   // Failed links in a job that survives failures: state_machine_failures.cc.

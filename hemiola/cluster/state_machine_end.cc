@@ -16,6 +16,8 @@ void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out
       (others_can_continue() || failed.code == ErrorCode::differs)) {
     return end_with(outcome_of(failed, true), out);
   }
+  if (coordinates() && phase_ == Phase::joining && coordinator_->may_begin_without(options_.self))
+    return end_with(outcome_of(failed, false), out);
   if (coordinates()) return coordinator_->on_failed(failed, options_.self, now, out);
   const bool is_about_leader = !failed.of_worker() && failed.subject == leader().value;
   const bool reaches_leader = connections_.is_connected(leader());
@@ -70,10 +72,10 @@ void ClusterStateMachine::on_leave_requested(const LeaveAsked& request, Outbox& 
   if (leave_request_ && urgency(*leave_request_) >= urgency(request)) return;
   leave_request_ = request;
   if (!request.whole_job) was_hung_ = false;  // its program may have recovered long ago
-  if (membership_.members.empty() && !(coordinates() && request.whole_job)) {
-    return end_after_leaving(out);
-  }
-  send_leave_request(out);
+  const bool is_member = !membership_.members.empty();
+  const bool stops_founder = request.whole_job && !is_member && joining_.members == 0;
+  if (is_member || stops_founder) send_leave_request(out);
+  if (!is_member && !(stops_founder && coordinates())) end_after_leaving(out);
 }
 
 void ClusterStateMachine::send_leave_request(Outbox& out) {

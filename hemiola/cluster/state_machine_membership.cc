@@ -20,7 +20,7 @@ void ClusterStateMachine::join_through(NodeId leader, const std::string& address
   if (joining_.leader != leader) connections_.stop_dialling(joining_.leader);
   joining_.leader = leader;
   joining_.leader_address = address;
-  if (leader != options_.self) out.notify(JoiningThrough{leader});
+  out.notify(JoiningThrough{leader});
   if (leader == options_.self) {
     coordinator_->begin(now);
     send_join(out);
@@ -53,8 +53,9 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.is_launchers = options_.is_launchers;
   join.restored_routes = restored_routes();
   join.job_summary = options_.job_summary;
-  join.is_loading_data = status_.is_loading();
+  join.is_loading_data = joining_.is_loading_data;
   join.data = data_;
+  join.waits_for_others = joining_.waits_for_others;
   out.send(leader(), Kind::join, join.encode());
 }
 
@@ -63,7 +64,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   if (phase_ != Phase::joining || coordinates() || joining_.is_standby) return;
   const bool replaces_leader = leader() == options_.self;
   if (!replaces_leader && (joining_.members == 0 || !connections_.is_connected(leader()))) return;
-  if (!status_.loading().empty()) return;  // the leader logs which nodes are still loading
+  if (joining_.is_loading_data) return;
   const Duration waited = now - joining_.waiting_since;
   if (waited < options_.log_wait || std::exchange(joining_.is_wait_logged, true)) return;
   const std::string self = name_of(options_.self);
@@ -78,7 +79,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 }
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
-  status_.set_loading(options_.self, false);
+  joining_.is_loading_data = false;
   data_ = {prepared.digest, prepared.examples, prepared.state_machines, prepared.fingerprints,
            declarations_};
   if (!prepared.error.empty()) {
@@ -86,9 +87,10 @@ void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Out
                      now + kWaitToReportLoadFailure};
     return report_load_failure(now, out);
   }
+  const Duration took = options_.age_of_process + (now - joining_.waiting_since);
+  joining_.waits_for_others = wait_for_others(took, prepared.least_wait_for_others);
   const bool reaches_leader = coordinates() || connections_.is_connected(leader());
-  if (phase_ == Phase::joining && joining_.requested && reaches_leader) send_join(out);
-  if (phase_ == Phase::connecting) send_ready_if_due(out);
+  if (joining_.requested && reaches_leader) send_join(out);
 }
 
 void ClusterStateMachine::on_membership(Membership membership, Instant now, Outbox& out) {
@@ -129,7 +131,6 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
     if (coordinates() && coordinator_->wants_to_join(node)) continue;
     connections_.on_disconnected(node);
     connections_.stop_dialling(node);
-    status_.set_loading(node, false);
     detector_.forget(node);
     out.hangups.push_back(node);
   }
@@ -193,7 +194,7 @@ void ClusterStateMachine::open_all_links(Instant now, Outbox& out) {
   while (!unopened.empty()) open_link(*unopened.begin(), now, out);
 }
 
-// A node is ready when it has the links that it needs, its data, and its state.
+// A node is ready when it has the links that it needs, and its state.
 void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   for (size_t i = 0; i < membership_.participants(); ++i) {
     const NodeId node = membership_.participant(i).node;
@@ -203,7 +204,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   if (!std::exchange(readiness_.connected, true)) out.notify(Connected{});
   const uint64_t needed = data_.state_machines > 0 ? data_.state_machines : options_.state_machines;
   const bool has_state = readiness_.state_machines >= needed;
-  if (readiness_.sent || status_.is_loading() || !has_state) return;
+  if (readiness_.sent || !has_state) return;
   readiness_.sent = true;
   readiness_.message.progress_log = calls_.log();
   readiness_.message.blocks_reassigned = calls_.unfinished_blocks();
@@ -245,17 +246,17 @@ void ClusterStateMachine::rebalance_if_due(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {
   store_.on_answer(out);
+  const bool is_none = membership.generation == Generation{0};
   if (phase_ != Phase::joining) {
     // If the job has begun again in a store that lost the membership, that must not be overwritten.
-    const bool is_ours =
-        membership.participants() == 0 || membership_.shares_process_with(membership);
+    const bool is_ours = is_none || membership_.shares_process_with(membership);
     const bool is_older = membership.generation < membership_.generation;
     store_.set_belongs_to_other_run(!is_ours && is_older);
     if (is_ours && is_older) restore_membership(membership.generation, out);
     return on_membership(membership, now, out);
   }
-  if (membership.generation == Generation{0}) {
-    if (!store_.has_seen_membership()) return form_first_membership(now, out);
+  if (is_none) {
+    if (!store_.has_seen_membership()) return form_first_membership(membership.members, now, out);
     return store_.on_membership_absent(now);  // running nodes may be about to store it again
   }
   store_.on_membership_present();
@@ -269,12 +270,24 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
   if (first.node != options_.self) join_through(first.node, first.address, now, out);
 }
 
-// The store has no membership, so the nodes that are present form one, led by node 0.
-void ClusterStateMachine::form_first_membership(Instant now, Outbox& out) {
+// The store has no membership, so the nodes that are present form one. A founder that has been
+// replaced may still make a proposal, but the store takes only one.
+void ClusterStateMachine::form_first_membership(std::vector<Member> started, Instant now,
+                                                Outbox& out) {
   store_.clear_absence();
   joining_.members = 0;
-  if (options_.self == NodeId{0} && !coordinator_) coordinator_.emplace(options_, accounts_);
-  join_through(NodeId{0}, options_.rendezvous, now, out);
+  const Member founder = started.empty() ? Member{NodeId{0}, options_.rendezvous} : started[0];
+  if (founder.node == options_.self && !options_.may_found) {
+    return end_with({.reason = name_of(options_.self) +
+                               " cannot begin the job, because it has not got its checkpoint"},
+                    out);
+  }
+  const bool is_known =
+      founder.node == joining_.leader && founder.address == joining_.leader_address;
+  if (founder.node != options_.self) coordinator_.reset();
+  if (founder.node == options_.self && !coordinator_) coordinator_.emplace(options_, accounts_);
+  if (!is_known || started.empty()) join_through(founder.node, founder.address, now, out);
+  if (coordinates()) coordinator_->expect(std::move(started), now, out);
 }
 
 // The store has lost the membership, or has gone back to the older generation `stored`. The leader

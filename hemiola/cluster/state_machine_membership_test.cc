@@ -391,7 +391,7 @@ TEST_F(ClusterMembership,
   on(MembershipStored{Membership{}});
   ASSERT_EQ(out_.proposals.size(), 2u);
   EXPECT_EQ(out_.proposals[1].membership.generation, Generation{8000});
-  on(MembershipStored{three_members(Generation{0}, 50)});
+  on(MembershipStored{three_members(Generation{1}, 50)});
   EXPECT_EQ(out_.proposals.size(), 2u);
 }
 

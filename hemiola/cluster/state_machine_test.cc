@@ -26,10 +26,10 @@ TEST(ClusterStateMachine, One_node_starts_and_ends_within_one_event_each) {
   ASSERT_EQ(core.machine(StateMachineId::cluster), machine);
   Outbox out;
   core.on(TimerFired{StateMachineId::cluster, 0}, {}, out);
-  ASSERT_EQ(out.notices.size(), 3u);
-  EXPECT_EQ(std::get<MembershipChanged>(out.notices[0]).membership.nodes(), 1u);
-  EXPECT_TRUE(std::holds_alternative<Connected>(out.notices[1]));
-  EXPECT_TRUE(std::holds_alternative<JobStarted>(out.notices[2]));
+  ASSERT_EQ(out.notices.size(), 4u);
+  EXPECT_EQ(std::get<MembershipChanged>(out.notices[1]).membership.nodes(), 1u);
+  EXPECT_TRUE(std::holds_alternative<Connected>(out.notices[2]));
+  EXPECT_TRUE(std::holds_alternative<JobStarted>(out.notices[3]));
   EXPECT_EQ(core.generation(), Generation{1});
   out.clear();
 

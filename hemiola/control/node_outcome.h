@@ -2,6 +2,7 @@
 // because a user's program has exit codes of its own and may keep running long after the job.
 //
 //   'j'                          it joins the job, and must later report an outcome
+//   'l'                          it has loaded its data, and is ready to be admitted
 //   'a'                          it has advanced the job for the first time
 //   'f'                          the job has ended on this node, which is writing its results
 //   's' status code size reason  its machine waits as a standby; only `reason` counts
@@ -25,6 +26,7 @@
 namespace hemiola {
 
 inline constexpr char kJoinedMessage = 'j';
+inline constexpr char kPreparedMessage = 'l';
 inline constexpr char kAdvancedMessage = 'a';
 inline constexpr char kAwaitsCodeMessage = 'w';
 
@@ -54,7 +56,7 @@ struct LastWork {
 
 // All that a node has reported so far.
 struct NodeReport {
-  bool joined = false, advanced = false;
+  bool joined = false, prepared = false, advanced = false;
   bool finishing = false;                   // an outcome implies it
   std::optional<NodeOutcome> outcome = {};  // only the first counts
   std::string standby = {};                 // the latest reason for which it waits

@@ -5,6 +5,9 @@
 // copied what they need from it. It owns no parameters, and its workers have stopped. The members,
 // followed by the leaving nodes, are the *participants*, and a node's index among them is its
 // *position*.
+//
+// Generation 0 is no membership. The launcher lists the processes that it has started in it,
+// beginning with the *founder*, which gathers the others and proposes the first membership.
 #pragma once
 
 #include <optional>

@@ -72,9 +72,8 @@ void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
       renumbers_ |= membership_.participant(position).node != NodeId{position};
     }
     stopping_workers_ = false;
-    held_events_.clear();
     unopened_links_.reset(changed->unopened_links);
-    if (prepared_ && !state_failed_ && renew_ && membership_.has(self_)) renew_(membership_);
+    if (!state_failed_ && renew_ && membership_.has(self_)) renew_(membership_);
   }
   Event copy{notice};
   dispatch_to_all(copy, now, out);
@@ -97,21 +96,9 @@ void NodeCore::deliver(Event& event, Instant now, Outbox& out) {
   } else if (std::holds_alternative<PeerUp>(event) || std::holds_alternative<PeerLost>(event)) {
     dispatch_to_all(event, now, out);
   } else {
-    const auto* data = std::get_if<Prepared>(&event);
-    if (data && data->error.empty()) prepared(now, out);
     dispatch(StateMachineId::cluster, event, now, out);
   }
 }
-
-void NodeCore::prepared(Instant now, Outbox& out) {
-  if (std::exchange(prepared_, true)) return;
-  if (renew_ && membership_.has(self_)) renew_(membership_);
-  for (auto& [target, event] : std::exchange(held_events_, {})) {
-    if (machine(target)) dispatch(target, event, now, out);
-  }
-}
-
-bool NodeCore::awaited(StateMachineId id) const { return !prepared_ && is_shared_state(id); }
 
 void NodeCore::arrived(MessageArrived& incoming, Instant now, Outbox& out) {
   Envelope& envelope = incoming.envelope;
@@ -131,10 +118,6 @@ void NodeCore::arrived(MessageArrived& incoming, Instant now, Outbox& out) {
 }
 
 void NodeCore::dispatch(StateMachineId target, Event& event, Instant now, Outbox& out) {
-  if (awaited(target)) {
-    held_events_.emplace_back(target, std::move(event));
-    return;
-  }
   const auto slot = static_cast<size_t>(target);
   if (slot >= machines_.size() || !machines_[slot]) {
     out.log(Level::warning, "dropped a message for a state machine that this node does not run");
@@ -187,7 +170,7 @@ void NodeCore::dispatch_to_shared_state(StateMachine& machine, Event& event, Ins
 void NodeCore::dispatch_to_all(Event& event, Instant now, Outbox& out) {
   for (size_t i = 0; i < machines_.size(); ++i) {
     const auto id = static_cast<StateMachineId>(i);
-    if (!machines_[i] && !awaited(id)) continue;
+    if (!machines_[i]) continue;
     Event own = event;
     dispatch(id, own, now, out);
   }

@@ -51,10 +51,6 @@ class NodeCore {
   // `observer` must outlive this object.
   void observe(EventObserver& observer) { observer_ = &observer; }
 
-  // Announces that Prepared will come; call this before the first event. Until the thread that
-  // loads the data has sent Prepared, only that thread may call on_renew().
-  void await_prepared() { prepared_ = false; }
-
   // Handles the event and everything that follows from it within the node, namely notices and
   // messages to itself. Afterwards `out` holds the effects that the driver must carry out. It still
   // has the notices, because a driver acts on some of them.
@@ -72,9 +68,6 @@ class NodeCore {
   void dispatch_to_all(Event& event, Instant now, Outbox& out);
   void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
   void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
-  void prepared(Instant now, Outbox& out);
-  // Whether this state machine will be created only when Prepared arrives.
-  bool awaited(StateMachineId id) const;
 
   NodeId self_;
   // Its generation is 0 until the first MembershipChanged.
@@ -83,12 +76,9 @@ class NodeCore {
   bool renumbers_ = false;
   // True from StopWorkers until the next generation begins.
   bool stopping_workers_ = false;
-  bool prepared_ = true;  // false from await_prepared() until Prepared
   // Set when a state machine of shared state has found a NaN or an infinity. These state machines
   // then get no more events and are not replaced.
   bool state_failed_ = false;
-  // Events for state machines that have not been created yet.
-  std::vector<std::pair<StateMachineId, Event>> held_events_;
   std::function<void(const Membership&)> renew_;
   std::vector<Envelope> early_messages_;  // messages of later generations
   UnopenedLinks unopened_links_;

@@ -222,38 +222,6 @@ TEST_F(NodeCoreTest, A_new_membership_applies_to_messages_sent_in_the_same_event
   EXPECT_EQ(log_.back(), "table message at 9");
 }
 
-TEST_F(NodeCoreTest,
-       Once_the_data_are_loaded_shared_state_gets_the_events_of_the_newest_generation) {
-  core_.replace(StateMachineId::table, nullptr);
-  core_.await_prepared();
-  std::vector<uint32_t> renewed_generations;
-  core_.on_renew([&](const Membership& membership) {
-    renewed_generations.push_back(membership.generation.value);
-    core_.replace(StateMachineId::table, std::make_unique<Scripted>("table", log_));
-  });
-  cluster_->script = [](Event& event, Outbox& out) {
-    const auto* fired = std::get_if<TimerFired>(&event);
-    if (!fired) return;
-    const Generation generation{static_cast<uint32_t>(fired->tag)};
-    out.notify(MembershipChanged{
-        {generation, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
-  };
-  on(TimerFired{StateMachineId::cluster, 4});
-  on(MessageArrived{envelope(kToyRequest, 4)});
-  on(TimerFired{StateMachineId::cluster, 5});
-  on(MessageArrived{envelope(kToyRequest, 5)});
-  on(PeerLost{kOther, "reset"});
-  EXPECT_TRUE(renewed_generations.empty());
-  log_.clear();
-  on(Prepared{"a broken line"});
-  EXPECT_EQ(log_, (Log{"cluster prepared at 9"}));
-  log_.clear();
-  on(Prepared{});
-  EXPECT_EQ(renewed_generations, std::vector<uint32_t>{5});
-  EXPECT_EQ(log_, (Log{"table notice at 9", "table message at 9", "table lost at 9",
-                       "cluster prepared at 9"}));
-}
-
 TEST_F(NodeCoreTest, A_message_for_a_missing_state_machine_is_dropped_and_logged) {
   on(MessageArrived{envelope(static_cast<Kind>(0x0301), 0)});
   on(MessageArrived{envelope(static_cast<Kind>(0xff01), 0)});

@@ -91,6 +91,7 @@ struct Prepared {
   // Nodes check that they agree on it.
   uint32_t state_machines = 0;
   std::vector<Fingerprint> fingerprints = {};
+  Duration least_wait_for_others = {};  // before the job begins without them
 };
 // This node, or the whole job, is asked to shut down gracefully, for example by SIGTERM.
 struct LeaveAsked {

@@ -320,8 +320,8 @@ void Fleet::end(JobPolicy::Result& result) {
       result.exit_code == kRetryStatus
           ? std::ranges::count(result.failures, ErrorCode::disk_full, &RunFailed::code) == 0
           : result.exit_code == kStoppedEarlyStatus &&
-                (roster_.has_lost_member() || roster_.has_lost_first_node());
-  result.was_false_start = config_.survives() && roster_.has_lost_first_node();
+                (roster_.has_lost_member() || roster_.has_lost_founder());
+  result.was_false_start = config_.survives() && roster_.has_lost_founder();
   if (config_.survives() && !has_succeeded && !result.was_false_start &&
       roster_.defer_unready_machines()) {
     result.was_false_start = true;

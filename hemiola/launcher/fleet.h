@@ -43,6 +43,10 @@ class Fleet {
   // `place` has its number and the two flags about the job. Throws Error.
   void start(const NodePlace& place, uint32_t restarts);
   Roster& roster() { return roster_; }
+  // Whether new machines may come, because people or an autoscaler start them.
+  bool is_open_to_machines() const {
+    return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
+  }
   JobStatus status() const;
   // Returns false if the machine is not connected.
   bool ask_to_leave(MachineId machine);
@@ -68,10 +72,6 @@ class Fleet {
   };
 
   bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }
-  // Whether new machines may come, because people or an autoscaler start them.
-  bool is_open_to_machines() const {
-    return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
-  }
   bool awaits_tasks();
   Duration patience_with_hosts() const;
   PackNotices pack_folder() const;

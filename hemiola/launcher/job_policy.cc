@@ -28,25 +28,21 @@ bool has_lasted(std::optional<Instant> since, Duration time, Instant now) {
   return since && now - *since >= time;
 }
 
-Duration delay_after(uint32_t failures) {
-  if (failures <= 1) return {};
-  return std::min(Duration{JobPolicy::kMinDelay.ns << std::min(failures - 2, 16u)},
-                  JobPolicy::kMaxDelay);
-}
+bool ended_by_error(const ProcessState& p) { return p.is_fault() || p.ending() == Ending::failed; }
 
 }  // namespace
 
 bool JobPolicy::is_proven(const ProcessState& p) const {
-  return p.report.advanced || (p.precedes_job && p.node < options_.nodes);
+  return p.report.advanced ||
+         (p.precedes_job && (first_members_.empty() || first_members_.contains(p.instance)));
 }
 
 bool JobPolicy::is_member(const ProcessState& p) const {
   return membership_ ? membership_->has(NodeId{p.node}, p.instance) : is_proven(p);
 }
 
-// Before the job has begun, replacements alone do not keep it alive: they may not find each other.
 bool JobPolicy::is_active(const ProcessState& p) const {
-  return p.ending() == Ending::none && is_member(p) && (has_begun_ || !p.joins_later);
+  return p.ending() == Ending::none && is_member(p);
 }
 
 void JobPolicy::on_signal(int signal, Instant now) {
@@ -59,21 +55,25 @@ void JobPolicy::on_signal(int signal, Instant now) {
 
 void JobPolicy::on_removed(uint32_t node) {
   nodes_[node].is_wanted = false;
-  nodes_[node].restart_at.reset();
+  nodes_[node].ended_start.reset();
 }
 
 bool JobPolicy::awaits_restart(uint32_t node) const {
-  return nodes_.contains(node) && nodes_.at(node).restart_at;
+  return nodes_.contains(node) && nodes_.at(node).ended_start;
 }
 
 JobPolicy::Actions JobPolicy::update(std::span<const ProcessState> processes,
                                      const Membership& stored, Instant now) {
   membership_ = stored.participants() > 0 ? std::optional(stored) : std::nullopt;
   has_begun_ = has_begun_ || membership_;
+  if (first_members_.empty()) {
+    for (const Member& member : stored.members) first_members_.insert(member.instance);
+  }
   for (const ProcessState& p : processes) observe(p, now);
   for (const ProcessState& p : processes) {
     if (!p.running) on_end(p, now);
   }
+  if (!has_begun_ && signal_ == 0) fail_if_it_cannot_begin(processes, now);
   std::erase_if(unresolved_,
                 [this](const ProcessState& p) { return !has_failed_ && !is_member(p); });
 
@@ -112,7 +112,10 @@ void JobPolicy::observe(const ProcessState& p, Instant now) {
   Times& since = nodes_[p.node].since;
   if (p.report.advanced && !since.advanced && p.joins_later && !ending_since_) blame_.on_recovery();
   track(since.started, true, now);
-  track(since.joined, p.report.joined, now);
+  if (p.report.prepared && !since.prepared)
+    longest_start_ = std::max(longest_start_.value_or(Duration{}), now - *since.started);
+  track(since.prepared, p.report.prepared, now);
+  track(since.admitted, since.admitted || p.report.advanced || (membership_ && is_member(p)), now);
   track(since.advanced, p.report.advanced, now);
   track(since.suspended, p.suspended, now);
   track(since.reported, p.report.outcome.has_value(), now);
@@ -129,44 +132,82 @@ void JobPolicy::on_end(const ProcessState& p, Instant now) {
   const Ending ending = p.ending();
   Node& node = nodes_[p.node];
   const Times since = std::exchange(node.since, {});
-  node.longest_start = std::max(node.longest_start, since.joined.value_or(now) - *since.started);
+  node.longest_start = std::max(node.longest_start, since.prepared.value_or(now) - *since.started);
   if ((has_begun_ && is_proven(p)) || ending == Ending::finished ||
       !p.report.last_work.items.empty())
     blame_.on_end(p, is_proven(p), *since.started, since.reported.value_or(now));
-  if (ending == Ending::never_joined && !has_begun_) {
-    ++never_joined_;
-    return;
-  }
   const bool has_awaited_code = p.report.awaits_code && has_begun_ && options_.survives;
-  if ((p.becomes_standby() || has_awaited_code) && node.is_wanted) node.restart_at = now;
-  if (has_awaited_code) return;
-  if (p.is_graceful() && (has_begun_ || !options_.survives || is_ending())) return;
+  const bool has_failed = !p.is_graceful() || (!has_begun_ && options_.survives && !is_ending());
+  if (node.is_wanted && (has_failed || p.becomes_standby())) node.ended_start = since.started;
+  if (since.admitted || has_awaited_code) node.failed_starts = {};
+  if (!has_failed || has_awaited_code) return;
 
-  const bool was_useful = has_lasted(since.advanced, kStableTime, since.reported.value_or(now));
-  node.failures = was_useful ? 1 : node.failures + 1;
+  if (!since.admitted) {
+    ++node.failed_starts.all;
+    node.failed_starts.by_error += ended_by_error(p) || ending == Ending::never_joined;
+  }
+  if (ending == Ending::never_joined && !has_begun_) {
+    never_joined_ += p.node < options_.nodes;
+    if (!options_.survives) node.ended_start.reset();
+    if (!longest_start_) return;  // the program may be one that no node joins
+  }
   if (node.is_wanted || !p.is_excluded()) node.notice = p.end_message();  // else the roster says it
-  if (node.is_wanted) node.restart_at = now + delay_after(node.failures);
+  node.last_end = p.end_message();
+  if (!has_begun_) node.early_end = p;
 
-  const bool is_needed = !has_begun_ && p.node < options_.nodes;
   // A latecomer's report of the job's end may cross the order to kill it.
   const bool was_too_late = p.killed_by_supervisor && !is_member(p) && !is_proven(p);
   const bool is_fatal = (ending == Ending::failed_after_job && !was_too_late) ||
                         (!options_.survives && ending != Ending::dismissed) ||
-                        (is_needed && (!node.is_wanted || p.is_fault() || reports_job_failure(p) ||
-                                       node.failures >= kMaxLossesBeforeBegin));
+                        (!has_begun_ && prevents_begin(p));
   has_failed_ = has_failed_ || is_fatal;
   if (is_fatal) blame_.on_job_failed();
-  if (is_fatal || (has_begun_ && is_member(p))) {
-    std::erase_if(unresolved_, [&](const ProcessState& other) { return other.node == p.node; });
-    unresolved_.push_back(p);
-    node.unresolved_at = since.reported.value_or(now);
+  if (is_fatal || (has_begun_ && is_member(p))) add_unresolved(p, since.reported.value_or(now));
+}
+
+void JobPolicy::add_unresolved(const ProcessState& p, Instant ended) {
+  std::erase_if(unresolved_, [&](const ProcessState& other) { return other.node == p.node; });
+  unresolved_.push_back(p);
+  nodes_[p.node].unresolved_at = ended;
+}
+
+// Whether the end of this process is the end of an attempt that has not begun.
+bool JobPolicy::prevents_begin(const ProcessState& p) const {
+  // It has waited for node 0 in vain, so the next attempt should begin on another machine.
+  if (options_.needs_node_0 && p.ending() == Ending::unavailable) return true;
+  const Node& node = nodes_.at(p.node);
+  const bool is_needed = options_.needs_node_0 && p.node == 0;
+  if (!is_needed && !(p.host.empty() && p.node < options_.nodes)) return false;
+  // After join(), a crash may be an accident, as in the running job.
+  return reports_job_failure(p) || (p.is_fault() && !(p.report.joined && p.signal != 0)) ||
+         (is_needed && !node.is_wanted) || node.failed_starts.all >= kMaxLossesBeforeBegin;
+}
+
+void JobPolicy::fail_if_it_cannot_begin(std::span<const ProcessState> processes, Instant now) {
+  const auto is_wanted = [](const auto& entry) { return entry.second.is_wanted; };
+  const bool are_too_few = std::ranges::count_if(nodes_, is_wanted) < options_.min_nodes;
+  if (!are_too_few && std::ranges::any_of(processes, [this](auto& p) { return is_active(p); }))
+    return;
+  for (auto& [number, node] : nodes_) {
+    const auto end = std::exchange(node.early_end, std::nullopt);
+    if (!end || !(ended_by_error(*end) || (are_too_few && !node.is_wanted))) continue;
+    has_failed_ = true;
+    add_unresolved(*end, now);
   }
 }
 
 bool JobPolicy::can_go_on(std::span<const ProcessState> processes, Instant now) const {
   if (has_failed_ || success_ != Ending::none) return false;
-  if (never_joined_ > 0 && !has_begun_) return never_joined_ < options_.nodes;
-  const auto ends_job = [this](const auto& p) { return is_member(p) && reports_job_failure(p); };
+  const auto was_only_lost = [](const auto& entry) {
+    return entry.second.ended_start && entry.second.failed_starts.by_error == 0;
+  };
+  // The processes of a program that never joins work separately, so each must get its turn.
+  if (never_joined_ > 0 && !has_begun_ && signal_ == 0 &&
+      std::ranges::any_of(nodes_, was_only_lost))
+    return true;
+  const auto ends_job = [this](const auto& p) {
+    return reports_job_failure(p) && (has_begun_ ? is_member(p) : prevents_begin(p));
+  };
   if (std::ranges::any_of(processes, ends_job) || std::ranges::any_of(unresolved_, ends_job))
     return false;
   // Suspended members cannot remove a failed one. If none has failed, the user has paused the job.
@@ -181,9 +222,10 @@ bool JobPolicy::lingers(const ProcessState& p, Instant now) const {
   const Node& node = nodes_.at(p.node);
   if (p.ending() == Ending::threw) return has_lasted(node.since.reported, kExitTime, now);
   // This grows with each process that exceeds it, so a program that only loads slowly gets through.
-  const Duration start_limit = options_.hang_limit + node.longest_start + node.longest_start;
+  const Duration longest = std::max(node.longest_start, longest_start_.value_or(Duration{}));
   return has_lasted(node.since.suspended, options_.hang_limit, now) ||
-         (!p.report.joined && has_lasted(node.since.started, start_limit, now));
+         (!p.report.prepared &&
+          has_lasted(node.since.started, options_.hang_limit + longest + longest, now));
 }
 
 bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
@@ -197,8 +239,9 @@ bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
   if (!ending_since_) {
     if (!p.is_graceful() && has_lasted(since.reported, patience, now)) return true;
     if (has_begun_) return !is_member(p) && lingers(p, now);
-    return options_.survives && (p.report.joined || !p.user_program) &&
-           has_lasted(since.suspended, kMaxSuspensionBeforeBegin, now);
+    const bool is_suspended = (p.report.joined || !p.user_program) &&
+                              has_lasted(since.suspended, kMaxSuspensionBeforeBegin, now);
+    return options_.survives && (is_suspended || (longest_start_ && lingers(p, now)));
   }
   const bool may_be_saving = p.report.finishing || (is_member(p) && (has_begun_ || p.got_signal));
   if (may_be_saving && !has_lasted(since.suspended, kGrace, now))
@@ -208,20 +251,25 @@ bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
 
 void JobPolicy::restart_nodes(std::span<const ProcessState> processes, Instant now,
                               Actions& actions) {
-  const bool may_start = !has_begun_ || std::ranges::any_of(processes, [this](const auto& p) {
-    return is_active(p) && is_proven(p);
+  const bool works = std::ranges::any_of(processes, [this](const ProcessState& p) {
+    return is_active(p) && (has_begun_ ? is_proven(p) : p.report.prepared);
   });
   for (auto& [number, node] : nodes_) {
-    std::string plan;
-    if (node.restart_at && !may_start) {
-      plan = "; it will be started again when the job advances";
-    } else if (node.restart_at && *node.restart_at > now) {
-      plan = "; it will be started again in " + human_seconds((*node.restart_at - now).seconds());
-    } else if (std::exchange(node.restart_at, std::nullopt)) {
-      plan = "; started again";
-      actions.start.push_back(number);
+    std::string notice = std::exchange(node.notice, {}), plan;
+    if (node.ended_start) {
+      const NextStart restart =
+          decide_restart(node.failed_starts, now - *node.ended_start, has_begun_, works);
+      plan = "; " + restart.text;
+      if (restart.when == NextStart::When::now) {
+        node.ended_start.reset();
+        actions.start.push_back(number);
+      } else if (restart.when == NextStart::When::never) {
+        actions.set_aside[number] = node.last_end + plan;
+        on_removed(number);
+        continue;
+      }
     }
-    if (!node.notice.empty()) actions.notices.push_back(std::exchange(node.notice, {}) + plan);
+    if (!notice.empty()) actions.notices.push_back(notice + plan);
   }
 }
 
@@ -270,7 +318,8 @@ JobPolicy::Result JobPolicy::result() const {
   }
   if (success_ == Ending::stopped) return {kStoppedEarlyStatus};
   if (has_signalled_program_) return {128 + signal_};
-  if (success_ == Ending::finished || never_joined_ >= options_.nodes) return {kDoneStatus};
+  const bool none_joins = never_joined_ >= options_.nodes && !has_begun_ && !longest_start_;
+  if (success_ == Ending::finished || none_joins) return {kDoneStatus};
   if (kills_all_ || (signal_ != 0 && !has_begun_)) return {kStoppedEarlyStatus};
   const char* reason = signal_ != 0 ? "the job has stopped, but no node could save its progress"
                                     : "no node of the job is left";

@@ -1,8 +1,8 @@
 // All of the supervisor's decisions: which nodes to start, which processes to kill, and how the job
 // ends. No I/O and no clock.
 //
-//  - Until the job has begun it needs every node, so an error on one of them ends it.
-//  - From then on the end of a process costs only its node, which is started again without limit.
+//  - The end of a process costs only its node, which is started again (restart_rule.h).
+//  - Until the job has begun, an error ends it if no other machine can do better.
 //  - The members decide whether the job goes on. A failure that one of them reports is the job's
 //    only for as long as the others have not removed that member.
 //  - A process that may be saving is killed only after `patience`, or after a second signal.
@@ -18,6 +18,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -26,16 +27,13 @@
 #include "hemiola/core/membership.h"
 #include "hemiola/events.h"
 #include "hemiola/launcher/blame.h"
+#include "hemiola/launcher/restart_rule.h"
 
 namespace hemiola {
 
 // Decides for one attempt, which lasts from the start of all nodes until no process runs.
 class JobPolicy {
  public:
-  // A node is started again at once, and then after delays that double between these bounds. They
-  // begin anew after a process has advanced the job and then lasted for kStableTime.
-  static constexpr Duration kMinDelay = milliseconds(250), kMaxDelay = seconds(60);
-  static constexpr Duration kStableTime = seconds(10);
   // When the job ends, a process that is not saving has this long to report or to wake up.
   static constexpr Duration kGrace = milliseconds(1500);
   // A process whose program has thrown saves nothing, and has this long for its exit handlers.
@@ -46,11 +44,15 @@ class JobPolicy {
     bool survives = true;  // the job can continue without a node
     Duration patience, hang_limit;
     bool replaces_only_node = false;  // if a signal has ended it
+    // What the job cannot begin without. `min_nodes` is 0 if further machines may come.
+    bool needs_node_0 = false;
+    uint32_t min_nodes = 0;
   };
 
   struct Actions {
-    std::vector<uint32_t> start, kill;  // nodes
-    bool stop_job = false;              // ask all processes to save and end
+    std::vector<uint32_t> start, kill;          // nodes
+    std::map<uint32_t, std::string> set_aside;  // with the reason
+    bool stop_job = false;                      // ask all processes to save and end
     std::vector<std::string> notices;
   };
 
@@ -85,15 +87,17 @@ class JobPolicy {
  private:
   // When its process was first seen in each condition.
   struct Times {
-    std::optional<Instant> started, joined, advanced, suspended, reported;
+    std::optional<Instant> started, prepared, admitted, advanced, suspended, reported;
   };
   struct Node {
     Times since;
     bool is_wanted = true;
-    uint32_t failures = 0;  // in a row
-    std::optional<Instant> restart_at;
+    FailedStarts failed_starts;
+    std::optional<Instant> ended_start;     // of its last process, until it is started again
+    std::optional<ProcessState> early_end;  // its last, if that was before the job began
+    std::string last_end;
     std::string notice;      // of its last end, until it is clear that the job goes on
-    Duration longest_start;  // that its earlier processes have spent before joining
+    Duration longest_start;  // that its earlier processes have spent before they were ready
     Instant unresolved_at;   // of its entry in unresolved_
   };
 
@@ -103,6 +107,9 @@ class JobPolicy {
 
   void observe(const ProcessState& p, Instant now);
   void on_end(const ProcessState& p, Instant now);
+  bool prevents_begin(const ProcessState& p) const;
+  void fail_if_it_cannot_begin(std::span<const ProcessState> processes, Instant now);
+  void add_unresolved(const ProcessState& p, Instant ended);
   bool can_go_on(std::span<const ProcessState> processes, Instant now) const;
   bool lingers(const ProcessState& p, Instant now) const;
   bool should_kill(const ProcessState& p, Instant now) const;
@@ -114,7 +121,9 @@ class JobPolicy {
   const Options options_;
   Blame blame_;
   std::map<uint32_t, Node> nodes_;
-  std::optional<Membership> membership_;  // empty unless it is known and has members
+  std::optional<Membership> membership_;   // empty unless it is known and has members
+  std::set<uint64_t> first_members_;       // their instances
+  std::optional<Duration> longest_start_;  // of the processes that have got ready
   bool has_begun_ = false;
   bool has_failed_ = false;              // for good, whatever the members do
   Ending success_ = Ending::none;        // or finished or stopped

@@ -69,12 +69,15 @@ class ModelJob {
 
   struct Process : ProcessState {
     bool is_member = false;
-    std::optional<Instant> advanced_at = {}, exits_at = {};
+    Instant started_at;
+    bool was_seen_as_member = false;
+    std::optional<Instant> exits_at = {};
     int final_code = 0;
     std::optional<Instant> kill_due = {};  // it will neither take part nor exit
   };
   struct Retry {
-    Duration delay;  // after the next failure
+    Duration interval = kTick;  // between two starts
+    int errors = 0;
     std::optional<Instant> due;
   };
 
@@ -109,7 +112,12 @@ class ModelJob {
 
   void supervise() {
     std::vector<ProcessState> seen;
-    for (const auto& [node, p] : processes_) tampering_.sight(seen.emplace_back(p));
+    for (auto& [node, p] : processes_) {
+      tampering_.sight(seen.emplace_back(p));
+      if (p.report.advanced || membership_.has(NodeId{node}, p.instance))
+        p.was_seen_as_member = true;
+      if (!p.running) expect_restart(p);
+    }
     JobPolicy::Actions actions = policy_->update(seen, membership_, now_);
     tampering_.actions(actions);
     std::erase_if(processes_, [](const auto& entry) { return !entry.second.running; });
@@ -127,7 +135,14 @@ class ModelJob {
       require(now_ >= fate_at_ || (due && now_ >= *due), "early start");
       start(node, true);
     }
+    for (const auto& [node, problem] : actions.set_aside) {
+      require(retries_[node].errors >= 3, "set aside too soon");
+      retries_[node] = {};
+      policy_->on_added(node);  // on another machine
+      start(node, true);
+    }
     for (const auto& [node, retry] : retries_) {
+      require(now_ >= fate_at_ || retry.errors <= 3, "never set aside");
       require(now_ >= fate_at_ || !retry.due || now_ < *retry.due + seconds(5), "late start");
     }
   }
@@ -139,18 +154,28 @@ class ModelJob {
                          .user_program = true,
                          .joins_later = later,
                          .precedes_job = !later,
-                         .report = {.joined = !later},
+                         .report = {.joined = !later, .prepared = !later},
                          .running = true},
-                        !later};
+                        !later,
+                        now_};
   }
 
   void exit(Process& p, int code) {
     p.running = false;
     p.exit_code = code;
     if (code == 7 && p.report.advanced) ++common_crashes_;
+  }
+
+  void expect_restart(const Process& p) {
     Retry& retry = retries_[p.node];
-    retry.due = now_ + retry.delay;
-    retry.delay = std::clamp(retry.delay + retry.delay, JobPolicy::kMinDelay, JobPolicy::kMaxDelay);
+    if (p.was_seen_as_member) {
+      retry = {};
+    } else {
+      retry.interval = std::min(retry.interval + retry.interval, seconds(60));
+      retry.errors +=
+          p.is_fault() || p.ending() == Ending::failed || p.ending() == Ending::never_joined;
+    }
+    retry.due = std::max(now_, p.started_at + retry.interval);
   }
 
   // The process then saves for a while.
@@ -183,13 +208,12 @@ class ModelJob {
     for (auto& [node, p] : processes_) {
       const bool is_repaired = now_ >= fate_at_ && fate_ < Fate::reports_error;
       if (is_working(p) && (node != broken_node_ || is_repaired) && random_.chance(0.1))
-        p.is_member = p.report.joined = true;
+        p.is_member = p.report.joined = p.report.prepared = true;
     }
     store_membership();
   }
 
   void fail_somehow(Process& p) {
-    if (p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime) retries_[p.node] = {};
     p.report.last_work.loop_end = kLastLoopEnd - 1;
     if (p.is_member && random_.chance(0.8))
       p.report.last_work.items = {{std::to_string(++counter_), ""}};
@@ -199,7 +223,6 @@ class ModelJob {
     if (now_ + kHangLimit + seconds(5) < fate_at_ && random_.chance(0.05)) {  // its host goes dark
       p.suspended = true;
       p.kill_due = now_ + kHangLimit + seconds(5);
-      if (p.advanced_at) retries_[p.node] = {};
       return;
     }
     if (random_.chance(0.6)) return exit(p, kCodes[random_.below(std::size(kCodes))]);
@@ -210,7 +233,7 @@ class ModelJob {
   void train() {
     for (auto& [node, p] : processes_) {
       if (!is_working(p)) continue;
-      if (p.is_member && !std::exchange(p.report.advanced, true)) p.advanced_at = now_;
+      if (p.is_member) p.report.advanced = true;
       const bool is_dispensable = std::ranges::any_of(
           members(), [self = &p](const Process* m) { return m != self && m->report.advanced; });
       if (is_dispensable && random_.chance(p.is_member ? 0.01 : 0.05)) fail_somehow(p);
@@ -334,7 +357,7 @@ TEST(JobPolicy, The_oracle_notices_each_kind_of_wrong_decision) {
                     {.sight = [](auto& p) { p.report.last_work.in_collective = false; }}));
   EXPECT_TRUE(finds("late start", {.actions = [](auto& a) { a.start.clear(); }}));
   EXPECT_TRUE(finds("early start", {.sight = [](auto& p) { p.report.advanced = true; }}));
-  EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.precedes_job = true; }}));
+  EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.report.advanced |= p.running; }}));
   EXPECT_TRUE(finds("endless", {.sight = [](auto& p) { p.report.last_work = {}; }}));
   EXPECT_TRUE(finds("wrong exit code", {.sight = [](auto& p) { p.report.last_work = {}; }}));
 }
@@ -358,7 +381,7 @@ TEST(JobPolicy, A_member_that_does_not_exit_is_killed_after_the_patience_or_a_se
 TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets_more_time) {
   FailureHistory history;
   JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
-  ProcessState processes[] = {{.report = {.joined = true, .advanced = true}, .running = true},
+  ProcessState processes[] = {{.report = {.advanced = true}, .running = true},
                               {.node = 1, .joins_later = true, .running = true}};
   const auto at = [&](double time) {
     return policy.update(processes, {}, Instant{} + seconds(time));
@@ -383,6 +406,80 @@ TEST(JobPolicy, A_crash_at_the_start_is_tried_again_only_in_a_fleet) {
     policy.update({&p, 1}, {}, Instant{});
     EXPECT_EQ(policy.result().restart, host.empty() ? no : yes);
   }
+}
+
+// Each call lets the policy see the processes of three machines one second later.
+class StartingJob : public testing::Test {
+ protected:
+  JobPolicy::Actions update() {
+    const auto actions = policy_->update(processes_, {}, now_ = now_ + seconds(1));
+    std::erase_if(processes_, [](const ProcessState& p) { return !p.running; });
+    for (const uint32_t node : actions.start) start(node);
+    return actions;
+  }
+  void begin(JobPolicy::Options options) {
+    options.nodes = 3, options.hang_limit = kHangLimit;
+    policy_.emplace(options, history_);
+    for (uint32_t node = 0; node < 3; ++node) start(node);
+    update();
+  }
+  ProcessState& process(uint32_t node) {
+    return *std::ranges::find(processes_, node, &ProcessState::node);
+  }
+  JobPolicy::Actions end(uint32_t node, int exit_code) {
+    process(node).running = false, process(node).exit_code = exit_code;
+    return update();
+  }
+  void start(uint32_t node) {
+    processes_.push_back({.node = node,
+                          .host = "machine " + std::to_string(node),
+                          .user_program = true,
+                          .precedes_job = true,
+                          .running = true});
+  }
+
+  FailureHistory history_;
+  std::optional<JobPolicy> policy_;
+  std::vector<ProcessState> processes_;
+  Instant now_;
+};
+
+TEST_F(StartingJob, Losses_and_errors_on_some_machines_restart_nobody_else) {
+  begin({});
+  policy_->on_removed(0);
+  EXPECT_TRUE(end(0, 128 + SIGKILL).start.empty());
+  EXPECT_TRUE(end(1, 1).start.empty());
+  process(2).report = {.joined = true, .prepared = true};
+  EXPECT_EQ(update().start, std::vector{1u});
+  update();
+  EXPECT_EQ(end(1, 1).start, std::vector{1u});
+  EXPECT_TRUE(end(1, 1).set_aside.contains(1));
+  for (int i = 0; i < 1000; ++i) EXPECT_TRUE(update().kill.empty());
+  EXPECT_FALSE(policy_->is_ending());
+}
+
+TEST_F(StartingJob, An_error_on_all_machines_is_that_of_the_job) {
+  begin({});
+  for (uint32_t node = 0; node < 3; ++node) EXPECT_TRUE(end(node, 7).start.empty());
+  EXPECT_TRUE(policy_->is_ending());
+  EXPECT_EQ(policy_->result().exit_code, 7);
+}
+
+TEST_F(StartingJob, It_ends_when_too_few_nodes_are_left_and_no_machine_can_come) {
+  begin({.min_nodes = 3});
+  policy_->on_removed(1);
+  end(1, 128 + SIGKILL);
+  EXPECT_TRUE(policy_->is_ending());
+}
+
+TEST_F(StartingJob, A_process_that_hangs_while_it_loads_is_killed_only_if_another_has_got_ready) {
+  begin({});
+  for (ProcessState& p : processes_) p.report.joined = true;
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(update().kill.empty());
+  process(0).report.prepared = process(1).report.prepared = true;
+  for (int i = 0; i < 155; ++i) ASSERT_TRUE(update().kill.empty());
+  for (int i = 0; i < 10; ++i) update();
+  EXPECT_EQ(update().kill, std::vector{2u});
 }
 
 TEST(JobPolicy, A_latecomer_that_is_killed_as_it_learns_of_the_end_does_not_fail_the_job) {

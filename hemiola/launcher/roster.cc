@@ -8,12 +8,10 @@
 #include <ranges>
 
 #include "hemiola/agent/node_process.h"
-#include "hemiola/launcher/job_policy.h"
 
 namespace hemiola::fleet {
 namespace {
 
-constexpr uint32_t kFaultsToSetAside = 3;
 constexpr size_t kMostGoneMachines = 16;
 
 std::optional<bool> has_reached(const Status& from, const Status& to) {
@@ -140,8 +138,11 @@ MachineStatus Roster::describe(const Machine& machine) const {
       set(leaving, "");
     } else if (!report.standby.empty() || machine.is_dismissed) {
       set(standby, reason_in(report.standby));
+    } else if (report.prepared) {
+      set(joining, membership_.nodes() > 0 ? "it is admitted between two steps"
+                                           : "it is waiting for the other nodes");
     } else if (report.joined) {
-      set(joining, "it is admitted between two steps, once it has loaded its data");
+      set(joining, "it is loading its data");
     } else {
       set(starting, "its program has not called join() yet");
     }
@@ -239,7 +240,7 @@ void Roster::take_states(const Status& status) {
       machines_.at(p.machine).is_dismissed = p.state.becomes_standby();
     if (p.state.report.awaits_code && !chosen.report.awaits_code)
       note_refusal(p.machine, p.state.end_message());
-    if (p.state.report.advanced && !p.advanced_at) p.advanced_at = now_;
+    if (p.state.report.joined && !p.joined_at) p.joined_at = now_;
     if (is_member(p) &&
         (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))
       has_ended_gracefully_ = true;
@@ -270,7 +271,7 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
   // A channel that keeps breaking must not hold up the job for ever.
   const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
   const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
-    const auto& [machine, state, orders, advanced_at] = entry.second;
+    const auto& [machine, state, orders, joined_at] = entry.second;
     const NodeId node{state.node};
     if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
       return false;
@@ -396,6 +397,44 @@ void Roster::update(Instant now) {
     end_unseen(p.state);
     p.state.killed_by_supervisor = true;
   }
+  if (membership_.nodes() == 0 && !needs_node_0()) choose_founder();
+}
+
+bool Roster::needs_node_0() const {
+  return !common_.user_program || (common_.flags.resume && !common_.place.on_one_machine);
+}
+
+bool Roster::is_starting(const Process& p) const {
+  return p.state.ending() == Ending::none && p.state.running && !p.state.suspended &&
+         !is_silent(machines_.at(p.machine));
+}
+
+void Roster::choose_founder() {
+  const auto current = processes_.find(founder_);
+  const bool may_come = current != processes_.end() && is_starting(current->second);
+  if (may_come && current->second.joined_at) return;
+  for (const auto& [node, p] : processes_) {
+    if (!is_starting(p) || !p.joined_at || (may_come && now_ - *p.joined_at < kWaitForFounder))
+      continue;
+    founder_ = node;
+    has_founder_ = true;
+    return;
+  }
+}
+
+Membership Roster::started_processes() const {
+  Membership started;
+  if (!places_.contains(founder_)) return started;
+  const auto add = [&](uint32_t node, MachineId machine) {
+    const std::string address = address_of_nodes(label_of(machine), machine);
+    started.members.push_back(
+        {.node = NodeId{node}, .address = address, .domain = {0, domain_of_address(address)}});
+  };
+  add(founder_, places_.at(founder_).machine);
+  for (const auto& [node, p] : processes_) {
+    if (node != founder_ && is_starting(p)) add(node, p.machine);
+  }
+  return started;
 }
 
 // A stop waits longer than a kill, because it would save.
@@ -423,8 +462,10 @@ bool Roster::has_failed_to_stop() const {
 
 void Roster::release_nodes(MachineId machine) {
   std::erase_if(places_, [&](const auto& entry) {
-    if (entry.second.machine == machine) removed_nodes_.push_back(entry.first);
-    return entry.second.machine == machine;
+    if (entry.second.machine != machine) return false;
+    removed_nodes_.push_back(entry.first);
+    has_founder_ = has_founder_ && entry.first != founder_;
+    return true;
   });
 }
 
@@ -447,7 +488,7 @@ void Roster::remove(MachineId machine) {
 }
 
 Orders Roster::orders_for(MachineId machine) const {
-  Orders orders{attempt_, membership_, leader_};
+  Orders orders{attempt_, membership_.nodes() > 0 ? membership_ : started_processes(), leader_};
   for (const auto& [id, other] : machines_) orders.peers.push_back(other.peer);
   orders.processes = process_orders_for(machine);
   orders.refusals = refusals_;
@@ -513,16 +554,15 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   failed_starts_.clear();
   slow_starts_.clear();
   good_starts_.clear();
-  faults_.clear();
+  founder_ = 0;
+  has_founder_ = true;
   membership_ = {};
   minority_since_.reset();
   places_.clear();
   processes_.clear();
   removed_nodes_.clear();
   common_ = std::move(common);
-  auto ready = usable_machines();
-  std::erase_if(ready, [](const Machine* machine) { return machine->is_deferred; });
-  place_nodes(ready, max_nodes);
+  take_added_nodes();
   place_nodes(usable_machines(), min_nodes);
   common_.nodes = static_cast<uint32_t>(places_.size());
   common_.settings.push_back({"cluster.nodes", std::to_string(common_.nodes), "the launcher"});
@@ -531,6 +571,13 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   awaits_leaders_end_ = false;
   has_results_ = true;  // until it reports a process
   common_.place.rendezvous = address_of_nodes(label_of(leader_), leader_);
+}
+
+std::vector<uint32_t> Roster::take_added_nodes() {
+  auto machines = usable_machines();
+  if (membership_.nodes() == 0)
+    std::erase_if(machines, [](const Machine* machine) { return machine->is_deferred; });
+  return place_nodes(std::move(machines), max_nodes_);
 }
 
 uint32_t Roster::nodes_on(MachineId machine) const {
@@ -616,7 +663,7 @@ void Roster::forget(uint32_t node) {
   const auto entry = processes_.extract(node);
   if (!entry) return;
   const Process& p = entry.mapped();
-  if (p.state.is_fault() && places_.contains(node)) count_fault(p);
+  if (p.state.is_fault() && places_.contains(node)) exclude_if_told(p);
   if (p.state.report.joined) {
     good_starts_.insert(p.machine);
   } else if (p.state.is_fault()) {
@@ -640,7 +687,7 @@ bool Roster::defer_if_it_differs_at_restart(const Process& p) {
   return machines_.at(p.machine).is_deferred = true;
 }
 
-void Roster::count_fault(const Process& p) {
+void Roster::exclude_if_told(const Process& p) {
   if (p.state.report.awaits_code) {
     // It was ended for a spare, or for another attempt, which must not begin with its code.
     const bool loses_place = p.state.killed_by_supervisor && has_own_code(p.machine) &&
@@ -648,30 +695,18 @@ void Roster::count_fault(const Process& p) {
     if (!loses_place) return;
   }
   if (defer_if_it_differs_at_restart(p)) return;
-  if (p.state.is_excluded()) return set_aside(p, p.state.end_message());
-  const Slot slot = places_.at(p.state.node);
-  std::string way = p.state.report.outcome ? p.state.report.outcome->reason : p.state.end_summary();
-  std::erase_if(way, [](char c) { return c >= '0' && c <= '9'; });  // nodes, steps and sizes
-  Faults& faults = faults_[slot];
-  const bool was_useful = p.advanced_at && now_ - *p.advanced_at >= JobPolicy::kStableTime;
-  faults = {way, was_useful || way != faults.way ? 1 : faults.count + 1};
-  const bool works_elsewhere = std::ranges::any_of(processes_, [&](const auto& entry) {
-    const auto& [node, other] = entry;
-    return other.advanced_at && other.state.ending() == Ending::none && places_.contains(node) &&
-           faults_[places_.at(node)].way != way;
-  });
-  if (faults.count < kFaultsToSetAside || !works_elsewhere) return;
-  set_aside(p, fmt::format("{}; it is set aside after {} such failures", p.state.end_message(),
-                           faults.count));
+  if (p.state.is_excluded())
+    set_aside(p.state.node, p.state.end_message(), p.state.report.outcome->code);
 }
 
-void Roster::set_aside(const Process& p, const std::string& problem) {
-  const Slot slot = places_.at(p.state.node);
+void Roster::set_aside(uint32_t node, const std::string& problem, ErrorCode cause) {
+  if (!places_.contains(node)) return;
+  const Slot slot = places_.at(node);
   note_refusal(slot.machine, problem);
   retired_.insert(slot);
-  removed_nodes_.push_back(p.state.node);
-  places_.erase(p.state.node);
-  const bool is_faulty = p.state.reported(ErrorCode::faulty) &&
+  removed_nodes_.push_back(node);
+  places_.erase(node);
+  const bool is_faulty = cause == ErrorCode::faulty &&
                          std::ranges::any_of(std::views::keys(machines_), [&](MachineId other) {
                            return other != slot.machine && runs_member(other);
                          });
@@ -679,8 +714,7 @@ void Roster::set_aside(const Process& p, const std::string& problem) {
   const std::string label = label_of(slot.machine);
   if (is_faulty) faulty_.emplace_back(label, status_of(slot.machine));
   refuse(slot.machine, problem, is_faulty ? "" : reminder_);
-  if (p.state.reported(ErrorCode::differs) && different_.insert(label).second &&
-      different_.size() > 1) {
+  if (cause == ErrorCode::differs && different_.insert(label).second && different_.size() > 1) {
     notices_.push_back(fmt::format(
         "warning: {} all differ from the job, so the machine that began it may be the wrong one",
         fmt::join(different_, ", ")));

@@ -10,10 +10,11 @@
 //  - A minority of the members may remove the others only if the launcher does not hear those
 //    either, or if they have not acted within the silence limit. After an outage it first gives
 //    them time to return too.
-//  - A slot whose processes soon fail three times in the same way is set aside, unless the same
-//    happens wherever the job is running. One whose process differs or is convicted is set aside
-//    at once, unless it waits for its code to be restored. A machine without other slots is then
-//    refused, as is a convicted one if the job runs elsewhere too.
+//  - A slot whose process differs or is convicted is set aside, unless it waits for its code to be
+//    restored. A machine without other slots is then refused, as is a convicted one if the job
+//    runs elsewhere too.
+//  - Node 0 is the founder (core/membership.h). If it is lost or late, and has nothing that the
+//    others need, one that has called join() takes its place.
 #pragma once
 
 #include <map>
@@ -32,6 +33,7 @@ class Roster {
   static constexpr Duration kOutage = seconds(2), kRecovery = seconds(5);
   // The processes of a machine count as suspended after this silence.
   static constexpr Duration kSuspension = seconds(10);
+  static constexpr Duration kWaitForFounder = seconds(5);
 
   // A machine is given up after `silence_limit`.
   Roster(const SavedAttempt& saved, Duration silence_limit, Instant now);
@@ -78,13 +80,15 @@ class Roster {
   size_t machines() const { return usable_machines().size(); }
   // Whether a process of the saved attempt has been found, which is then taken over.
   bool can_take_over() const;
-  // Gives all slots a node, and completes `common` accordingly. Deferred machines are left for
-  // take_added_nodes(), unless `min_nodes` needs them. REQUIRES: slots() > 0.
+  // Gives all slots a node, and completes `common` accordingly. Deferred machines wait until the
+  // job has begun, unless `min_nodes` needs them. REQUIRES: slots() > 0.
   void begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes, uint32_t min_nodes = 1);
   const StartupMessage& common_startup() const { return common_; }
   uint32_t max_nodes() const { return max_nodes_; }
   const Membership& membership() const { return membership_; }
   MachineId leader() const { return leader_; }
+  // Whether the others get the checkpoint or the data from it, so that they cannot begin alone.
+  bool needs_node_0() const;
   // While this is set, no process is started.
   void hold_starts(bool holds) { holds_starts_ = holds; }
 
@@ -95,12 +99,15 @@ class Roster {
   void forget(uint32_t node);
   // The user has taken this node out of the job, so its machine gets no other in its place.
   void retire(uint32_t node);
+  // Likewise, because its processes fail.
+  void set_aside(uint32_t node, const std::string& problem,
+                 ErrorCode cause = ErrorCode::job_failed);
   // Asks all processes to end the job. Machines that leave are no longer dismissed, because a
   // scheduler that has signalled all tasks may kill the launcher when the first one exits.
   void stop(int signal);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
   // The nodes of the machines that have come and gone since the last call.
-  std::vector<uint32_t> take_added_nodes() { return place_nodes(usable_machines(), max_nodes_); }
+  std::vector<uint32_t> take_added_nodes();
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
 
   // Whether a stop is held up by members out of reach. They may still be training, or hold unsaved
@@ -112,10 +119,8 @@ class Roster {
   bool hears_most_members() const;
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;
-  // Likewise for the first processes, if they have not come as far as a membership.
-  bool has_lost_first_node() const {
-    return membership_.nodes() == 0 && places_.size() < common_.nodes;
-  }
+  // Likewise for the founder, if the job has not come as far as a membership.
+  bool has_lost_founder() const { return membership_.nodes() == 0 && !has_founder_; }
   // Defers the machines whose program has kept this attempt from beginning, by failing or by not
   // joining in time, provided that another can begin the next. Returns whether there were any.
   bool defer_unready_machines();
@@ -137,12 +142,7 @@ class Roster {
     MachineId machine = 0;
     ProcessState state;
     Orders::Process orders;
-    std::optional<Instant> advanced_at = {};
-  };
-  // Of one slot, in a row and in the same way.
-  struct Faults {
-    std::string way;
-    uint32_t count = 0;
+    std::optional<Instant> joined_at = {};
   };
 
   void give_label(Machine& machine);
@@ -171,8 +171,10 @@ class Roster {
     return has(machine) && !status_of(machine).sees_run_folder;
   }
   bool defer_if_it_differs_at_restart(const Process& process);
-  void count_fault(const Process& process);
-  void set_aside(const Process& process, const std::string& problem);
+  void exclude_if_told(const Process& process);
+  bool is_starting(const Process& process) const;
+  void choose_founder();
+  Membership started_processes() const;
   void release_nodes(MachineId machine);
 
   const Duration silence_limit_;
@@ -195,6 +197,8 @@ class Roster {
   StartupMessage common_;
   uint32_t max_nodes_ = 0;
   Membership membership_;
+  uint32_t founder_ = 0;
+  bool has_founder_ = true;
   std::optional<Instant> minority_since_;  // its first proposal under this membership
   bool holds_starts_ = false, is_stopping_ = false, has_ended_gracefully_ = false;
   bool has_run_before_ = false;
@@ -203,7 +207,6 @@ class Roster {
   // By node. A node keeps its place from one process to the next.
   std::map<uint32_t, Slot> places_;
   std::set<Slot> retired_;  // also in later attempts, until the user starts a node there
-  std::map<Slot, Faults> faults_;
   std::map<uint32_t, Process> processes_;
   std::vector<uint32_t> removed_nodes_;
 

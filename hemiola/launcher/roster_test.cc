@@ -73,7 +73,6 @@ class ModelFleet {
     std::map<uint64_t, Child> children;
     std::set<uint64_t> uploads;  // instances
     bool is_broken = false;      // its program crashes before it joins
-    bool has_crashed = false;    // one of its nodes; more might get it set aside
   };
 
   void require(bool holds, const char* flaw) {
@@ -113,8 +112,7 @@ class ModelFleet {
     for (auto& [instance, child] : victim->children) {
       if (random_.chance(0.01)) end(*victim, child);
       if (random_.chance(0.01)) child.frozen_until = within(0, 40);
-      if (random_.chance(0.01) && child.state.running &&
-          !std::exchange(victim->has_crashed, true)) {
+      if (random_.chance(0.01) && child.state.running) {
         end(*victim, child);
         child.state.exit_code = 128 + SIGSEGV;
       }
@@ -183,7 +181,8 @@ class ModelFleet {
 
   void obey(Agent& agent, const Orders& orders) {
     agent.orders = orders;
-    const std::string text = as_text(encode_membership(orders.membership));
+    if (orders.membership.generation == Generation{0}) agent.orders.membership = {};
+    const std::string text = as_text(encode_membership(agent.orders.membership));
     const std::pair key(orders.attempt, orders.membership.generation);
     require(published_.emplace(key, text).first->second == text, "two memberships");
     for (const Orders::Peer& peer : orders.peers) {
@@ -492,25 +491,28 @@ TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_
   }
 }
 
-TEST(Roster, Failures_with_one_reason_count_alike_even_if_a_process_is_slow_to_exit) {
-  Status good{.machine = 1, .probes = {{2, true}}}, small{.machine = 2};
-  Roster roster({}, kSilenceLimit, {});
-  report(roster, good), report(roster, small);
-  roster.update({});
-  roster.begin(1, {}, 2);
-  roster.start({.place = {.instance = 1}});
-  good.processes = {{.instance = 1, .report = {.advanced = true}, .running = true}};
-  report(roster, good);
-  const NodeOutcome threw{.status = kNodeOnlyFailureStatus, .reason = "out of memory"};
-  for (uint64_t instance = 2; instance <= 4; ++instance) {
-    ASSERT_TRUE(roster.has(2));
-    roster.start({.place = {.self = NodeId{1}, .instance = instance}});
-    small.processes = {{.instance = instance, .report = {.outcome = threw}}};
-    small.processes[0].killed_by_supervisor = instance == 3;
-    report(roster, small);
-    roster.forget(1);
+TEST(Roster, A_node_that_has_called_join_replaces_a_founder_which_is_late_unless_that_is_needed) {
+  for (const bool resumes : {false, true}) {
+    Status first{.machine = 1, .probes = {{2, true}}}, second{.machine = 2};
+    Roster roster({}, kSilenceLimit, {});
+    const auto founder_at = [&](double time) {
+      const Instant now = Instant{} + seconds(time);
+      roster.on_status(first, 1, {}, 0, now);
+      roster.on_status(second, 2, {}, 0, now);
+      roster.update(now);
+      const Membership started = roster.orders_for(2).membership;
+      return started.nodes() == 2 ? started.members[0].node.value : UINT32_MAX;
+    };
+    founder_at(0);
+    StartupMessage common{.user_program = true};
+    common.flags.resume.path = resumes ? "checkpoint" : "";
+    roster.begin(1, common, 2);
+    for (uint32_t n = 0; n < 2; ++n)
+      roster.start({.place = {.self = NodeId{n}, .instance = n + 1}});
+    second.processes = {{.instance = 2, .report = {.joined = true}, .running = true}};
+    EXPECT_EQ(founder_at(1), 0u);
+    EXPECT_EQ(founder_at(2 + Roster::kWaitForFounder.seconds()), resumes ? 0u : 1u);
   }
-  EXPECT_FALSE(roster.has(2));
 }
 
 // Two machines with the same host name, each with a member.

@@ -70,8 +70,13 @@ class Supervisor {
         job_(job),
         roster_(job.fleet.roster()),
         first_nodes_(job.fleet.begin(flags)),
-        policy_({first_nodes_, config.survives(), config.cluster.patience,
-                 config.cluster.hang_limit, config.cluster.survives_failures},
+        policy_({.nodes = first_nodes_,
+                 .survives = config.survives(),
+                 .patience = config.cluster.patience,
+                 .hang_limit = config.cluster.hang_limit,
+                 .replaces_only_node = config.cluster.survives_failures,
+                 .needs_node_0 = roster_.needs_node_0(),
+                 .min_nodes = job.fleet.is_open_to_machines() ? 0 : config.cluster.min_nodes},
                 job.history) {}
 
   bool has_begun() const { return policy_.has_begun(); }
@@ -131,6 +136,7 @@ class Supervisor {
     for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);
     const JobPolicy::Actions actions = policy_.update(states, roster_.membership(), steady_now());
     for (const std::string& notice : actions.notices) print_notice(notice);
+    for (const auto& [node, problem] : actions.set_aside) roster_.set_aside(node, problem);
     for (const uint32_t node : actions.kill) roster_.orders_for_node(node).kill = true;
     for (const uint32_t node : actions.start) start_node(node, true);
     for (const uint32_t node : processes_) {
@@ -160,7 +166,7 @@ class Supervisor {
     }
     if (job_.signals.has_second()) policy_.on_second_signal();
     consult_policy();
-    if (config_.survives() && policy_.has_begun() && !policy_.is_ending()) {
+    if (config_.survives() && !policy_.is_ending()) {
       for (const uint32_t node : roster_.take_added_nodes()) add_node(node);
     }
   }

@@ -33,6 +33,15 @@ void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
   });
 }
 
+void FileStateMachine::fail_requests_outside_job(Outbox& out) {
+  std::erase_if(pending_, [&](const auto& at) {
+    const NodeId to = at.second->to;
+    if (!is_outside_job(to)) return false;
+    out.complete(*at.second, node_left_message(to), ErrorCode::unavailable);
+    return true;
+  });
+}
+
 bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
   if (ask.request.kind == FileRequest::Kind::read || links_.contains(ask.to)) return false;
   const bool server_is_leaving = membership_.has(ask.to) && !membership_.rank_of(ask.to);
@@ -116,12 +125,13 @@ std::optional<NodeId> FileStateMachine::preferred_peer() const {
 }
 
 bool FileStateMachine::is_outside_job(NodeId node) const {
-  if (membership_.members.empty()) return false;
+  if (membership_.members.empty()) return node == kCurrentLeader && leader_ == self_;
   return node == kCurrentLeader ? membership_.participants() == 1 : !membership_.has(node);
 }
 
 void FileStateMachine::set_leader(NodeId leader, Outbox& out) {
   if (std::exchange(leader_, leader) == leader) return;
+  fail_requests_outside_job(out);
   for (const auto& [id, ask] : pending_) {
     if (ask->to == kCurrentLeader) send(id, *ask, out);
   }
@@ -149,12 +159,7 @@ void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
 void FileStateMachine::on_membership(const Membership& membership, Outbox& out) {
   membership_ = membership;
   membership_changing_ = false;
-  std::erase_if(pending_, [&](const auto& at) {
-    const NodeId to = at.second->to;
-    if (!is_outside_job(to)) return false;
-    out.complete(*at.second, node_left_message(to), ErrorCode::unavailable);
-    return true;
-  });
+  fail_requests_outside_job(out);
   if (!membership.members.empty()) set_leader(membership.members[0].node, out);
   std::erase_if(clients_, [&](NodeId client) {
     if (membership.has(client) || links_.contains(client)) return false;

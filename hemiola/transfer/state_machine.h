@@ -30,6 +30,7 @@ class FileStateMachine : public StateMachine {
   void on_membership(const Membership& membership, Outbox& out);
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
+  void fail_requests_outside_job(Outbox& out);
   // Whether the job is known not to have this node or, for kCurrentLeader, any node but this one.
   bool is_outside_job(NodeId node) const;
   // If the leader has changed, this resends the pending requests to kCurrentLeader.

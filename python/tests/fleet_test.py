@@ -789,22 +789,46 @@ def test_a_machine_that_cannot_resume_the_job_does_not_end_it(network, fleet, da
     assert has_lost_no_epoch(a, c)
 
 
-@pytest.mark.parametrize("trouble", ["broken", "loading"])
-def test_a_job_begins_without_a_machine_that_is_not_ready(network, fleet, trouble):
+@pytest.mark.parametrize("trouble", ["broken", "loading", "preparing", "vanishes"])
+def test_a_job_begins_without_its_first_machine_and_restarts_no_other(network, fleet, trouble):
     a, odd = map(network.public, ["a", "odd"])
-    odd.shell(f"touch {trouble}")
-    fleet.listen("--min-nodes=2", "cluster.join_timeout_s=15")
+    odd.shell(f"touch {trouble}" + " preparing" * (trouble == "vanishes"))
+    fleet.listen("--min-nodes=2", "cluster.join_timeout_s=3600")
     late = fleet.join(odd)
     fleet.wait_until(lambda: "1 of 2 nodes" in log_of(fleet.home))
-    agents = [fleet.add(a, "-n", "2")]
+    agents = [fleet.join(a, "-n", "2")]
+    fleet.wait_until(lambda: len(notes("starts")) >= 3)
+    if trouble == "vanishes":
+        odd.vanish()
+    fleet.wait_for_training(a)
     if trouble == "broken":
         assert exit_codes(late) == [1]
         fleet.wait_until(lambda: "set aside" in log_of(fleet.home))
-    else:
-        odd.shell("rm loading")
+    elif trouble != "vanishes":
+        odd.shell(f"rm {trouble}")
         fleet.wait_for_training(odd)
         agents.append(late)
+        assert notes("starts").count("odd") == 1
     fleet.finish(*agents)
+    assert notes("starts").count("a") == 2
+
+
+def test_machines_start_side_by_side_and_a_late_one_joins_a_resumed_job(network, fleet):
+    a, b, c = map(network.public, "abc")
+    fleet.listen()
+    (first := fleet.add(a)).terminate()
+    assert exit_codes(first) == [STOPPED]
+    b.shell("touch preparing"), c.shell("touch loading")
+    agents = [fleet.join(b)]
+    fleet.wait_until(lambda: "b" in notes("starts"))
+    agents.append(fleet.join(c))
+    fleet.wait_until(lambda: "c" in notes("starts"))
+    b.shell("rm preparing")
+    fleet.wait_for_training(b)
+    c.shell("rm loading")
+    fleet.wait_for_training(c)
+    fleet.finish(*agents)
+    assert has_lost_no_epoch(a, b) and notes("starts") == ["a", "b", "c"]
 
 
 def test_a_program_that_has_never_worked_fails_the_job(network, fleet):

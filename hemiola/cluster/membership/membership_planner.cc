@@ -67,9 +67,8 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   if (next.members.empty()) next.members.swap(next.leaving);
   const bool admits = stage == Stage::gathering || is_admitting_ || !options_.admits_on_request;
   for (const auto& [node, join] : joining_) {
-    const bool would_delay_job =
-        stage == Stage::stopping ||
-        (stage != Stage::gathering && (!is_ready(join) || !standbys_.admits(join)));
+    const bool would_delay_job = stage == Stage::stopping || !is_ready(node) ||
+                                 (stage != Stage::gathering && !standbys_.admits(join));
     if (!takes_requests || !admits || would_delay_job || next.has(node)) continue;
     next.members.push_back(join.as_member());
   }
@@ -83,7 +82,7 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
 
 bool MembershipPlanner::has_node_to_admit(bool counts_standbys) const {
   return !is_blocked() && std::ranges::any_of(joining_, [&](const auto& entry) {
-    return is_ready(entry.second) && !membership_.has(entry.first) &&
+    return is_ready(entry.first) && !membership_.has(entry.first) &&
            (counts_standbys || standbys_.admits(entry.second));
   });
 }

@@ -39,11 +39,13 @@ class MembershipPlanner {
   bool expire_proposal(Instant now);
 
   const std::map<NodeId, Join>& joining() const { return joining_; }
-  // Both return true if the set of joining nodes has changed.
-  bool add_joining(NodeId node, const Join& join) {
-    return joining_.insert_or_assign(node, join).second;
-  }
+  void add_joining(NodeId node, const Join& join) { joining_.insert_or_assign(node, join); }
+  // Returns whether it was joining.
   bool drop_joining(NodeId node) { return joining_.erase(node) > 0; }
+  // Whether it has asked to join, has loaded its data, and is heard.
+  bool is_ready(NodeId node) const {
+    return joining_.contains(node) && !joining_.at(node).is_loading_data && !silent_.contains(node);
+  }
   // These are not admitted, because all would then wait for them.
   void set_silent(std::set<NodeId> joining) { silent_ = std::move(joining); }
   bool has_node_to_admit(bool counts_standbys = false) const;
@@ -92,9 +94,6 @@ class MembershipPlanner {
     bool logged_as_postponed = false;
   };
 
-  bool is_ready(const Join& join) const {
-    return !join.is_loading_data && !silent_.contains(join.rank);
-  }
   Membership next_membership(Stage stage) const;
   void submit(Membership next, Instant now, Outbox& out);
 

@@ -54,10 +54,10 @@ void WorkCoordinator::on_ready(const Ready& ready) {
 void WorkCoordinator::start(Instant now) {
   // A new leader may not know how long the job has run.
   if (!running_since_ || elapsed(now) < log_.elapsed()) set_clock(log_.elapsed(), now);
-  if (log_.history().empty()) {
-    log_.history().resumed_at = elapsed(now);
-    // The first membership had all initial nodes, and no node can join before work has begun, so
-    // those that are missing now have failed or left.
+  if (log_.history().empty()) log_.history().resumed_at = elapsed(now);
+  if (log_.history().empty() && membership_.generation > Generation{1}) {
+    // No node can join before work has begun, so the membership has changed because initial nodes
+    // have failed or left.
     uint32_t lost = 0, left = 0;
     for (NodeId node{0}; node.value < options_.nodes; ++node.value) {
       if (!membership_.has(node)) ++(left_before_work_.contains(node) ? left : lost);

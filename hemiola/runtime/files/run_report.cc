@@ -107,6 +107,10 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
     emit_and_record(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
                                  counts.joined, counts.left});
   } else if (!std::exchange(has_started_, true)) {
+    if (generation.node.number == 1) {  // it may have begun with more or fewer than were planned
+      summary_.nodes = generation.place().nodes;
+      summary_.workers = summary_.nodes * generation.place().workers_per_node;
+    }
     if (recorder_ && flags_.paused_seconds > 0)
       recorder_->observe_restart(flags_.paused_seconds + process_age());
     events().emit(RunStarted{flags_.run_folder, flags_.resume.path, summary_.nodes,

@@ -139,7 +139,7 @@ void RealNode::read_startup_message(const Config& config) {
   setup_ = setup_of(merged, startup.settings);
   setup_.flags = startup.flags;
   place_ = startup.place;
-  if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
+  if (place_.precedes_job) fetched_ = fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
 void RealNode::begin_alone(const Config& config) {
@@ -185,7 +185,11 @@ void RealNode::connect() {
   cluster.replacement_time = kShortestReplacementTime;
   cluster.loads_data_first = true;
   cluster.restarts_from_checkpoint = setup_.flags.resumes_own_checkpoint;
-  cluster.run = encode_run_identity(setup_.flags);
+  cluster.age_of_process = seconds(process_age());
+  Flags as_founder = setup_.flags;
+  if (fetched_ && *fetched_) as_founder.resume = *fetched_;
+  cluster.run = encode_run_identity(as_founder);
+  cluster.may_found = fetched_.has_value();
 
   auto core = std::make_unique<NodeCore>(place_.self);
   core_ = core.get();
@@ -205,7 +209,6 @@ void RealNode::connect() {
   core->add(StateMachineId::files,
             std::make_unique<FileStateMachine>(place_.self, cluster.instance));
   node_->record_with(*core);
-  core->await_prepared();
 
   require_file_descriptors(config);
   net::NodeOptions options{
@@ -333,31 +336,49 @@ void RealNode::locate_run() {
       asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
            : RemoteRun{setup_.flags};
   const ResumeFlags& resume = located_run_->flags.resume;
-  if (asks && !place_.joins_later && resume && !sees_checkpoint(resume))
+  if (asks && resume && !sees_checkpoint(resume) && !has_job_begun())
     throw Error("node 0 was lost before it had sent the checkpoint", ErrorCode::state_lost);
 }
 
-// On several machines, only the first membership says whose backups this node keeps. It forms as
-// soon as all nodes have connected.
+// A node that is not ready by then can only join the running job.
+bool RealNode::has_job_begun() {
+  return !is_alone() && setup_.engine().survives() &&
+         cluster_->wait_for_store(ended_.get_token()).generation != Generation{0};
+}
+
+// Whose backups this node keeps depends on the machines. A wrong guess only costs time.
 Roster RealNode::expected_roster() {
   const EngineConfig& config = setup_.engine();
-  if (!spans_machines() || place_.joins_later || node_->declared().replication_factor() == 1)
+  if (!spans_machines() || !config.survives() || node_->declared().replication_factor() == 1)
     return {};
-  const auto members = cluster_->wait_for_members(ended_.get_token(), config.cluster.join_timeout);
-  if (members.size() != config.cluster.nodes) return {};
-  return {.backups = backup_ranks(members)};
+  std::vector<Member> started = cluster_->wait_for_store(ended_.get_token()).members;
+  if (started.size() != config.cluster.nodes) return {};
+  std::ranges::sort(started, {}, &Member::node);
+  return {.backups = backup_ranks(started)};
+}
+
+// Built-in models choose their scheme for all nodes, and rows are costly to move or may not fit.
+Duration RealNode::least_wait_for_others() const {
+  const EngineConfig& config = setup_.engine();
+  const bool has_tables = !node_->declared().tables().empty();
+  if (!has_tables && !setup_.config.frontend) return {};
+  const double share = node_->declared().state_bytes(std::max(config.cluster.min_nodes, 1u));
+  const bool may_not_fit = 2 * share > static_cast<double>(memory_limit(config));
+  return std::max(config.cluster.join_timeout,
+                  may_not_fit ? config.cluster.hang_limit : Duration{});
 }
 
 void RealNode::on_ready(const std::exception* failure) {
   if (failure) return refuse(*failure);
   try {
     locate_run();
-    Roster roster = expected_roster();
+    const bool joins_later = place_.joins_later || has_job_begun();
+    Roster roster = joins_later ? Roster{} : expected_roster();
     const std::lock_guard lock(mutex_);
     if (over_) return;
     node_->attach(*core_, *cluster_,
                   {.flags = located_run_->flags,
-                   .joins_later = place_.joins_later,
+                   .joins_later = joins_later,
                    .sending_store = spans_machines() ? sending_store_ : nullptr,
                    .host = {std::bind_front(&net::ThreadPool::run,
                                             std::make_shared<net::ThreadPool>(usable_cores())),
@@ -375,7 +396,9 @@ void RealNode::on_ready(const std::exception* failure) {
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),
                  .examples = description.examples,
                  .state_machines = node_->declared().state_machines(),
-                 .fingerprints = node_->declared().fingerprints()});
+                 .fingerprints = node_->declared().fingerprints(),
+                 .least_wait_for_others = least_wait_for_others()});
+    if (supervisor_) supervisor_->report_prepared();
     if (is_alone()) start_loop();
   } catch (const std::exception& error) {
     refuse(error);

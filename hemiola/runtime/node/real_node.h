@@ -59,7 +59,9 @@ class RealNode {
   void run_loop();
   // Ends the process if its program does not notice in time that the job is over for this node.
   void exit_if_program_hangs();
+  bool has_job_begun();
   Roster expected_roster();
+  Duration least_wait_for_others() const;
   void locate_run();
   // Returns false if Program::prepare fails or the job ends meanwhile.
   bool prepare(const Program& program);
@@ -75,6 +77,7 @@ class RealNode {
   ProgressReporter progress_;
   NodeSetup setup_;
   NodePlace place_;
+  std::optional<ResumeFlags> fetched_ = ResumeFlags{};  // see fetch_checkpoint()
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 

@@ -166,17 +166,18 @@ std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
   return std::nullopt;
 }
 
-void fetch_checkpoint(NodeSetup& setup, bool decides) {
-  if (setup.flags.resume || !setup.config.fetch_checkpoint) return;
-  try {
-    const std::string folder = setup.config.fetch_checkpoint();
-    if (!decides || folder.empty()) return;
-    setup.flags.resume = checkpoint_to_resume(setup, folder, *setup.events);
-  } catch (const Error& error) {
-    // The job may be running already, and then this node gets its state from the others.
-    if (decides || error.code() != ErrorCode::unavailable) throw;
-    setup.events->log(Level::warning, error.what());
-  }
+std::optional<ResumeFlags> fetch_checkpoint(NodeSetup& setup, bool decides) try {
+  if (setup.flags.resume || !setup.config.fetch_checkpoint) return setup.flags.resume;
+  const std::string folder = setup.config.fetch_checkpoint();
+  if (folder.empty()) return ResumeFlags{};
+  if (decides) return setup.flags.resume = checkpoint_to_resume(setup, folder, *setup.events);
+  EventStream silent({.quiet = true});
+  return checkpoint_to_resume(setup, folder, silent);
+} catch (const Error& error) {
+  // This node can get the checkpoint or the state from the others.
+  if (decides || error.code() != ErrorCode::unavailable) throw;
+  setup.events->log(Level::warning, error.what());
+  return std::nullopt;
 }
 
 void announce_folder(const NodeSetup& setup) {

@@ -16,8 +16,9 @@ namespace hemiola::runtime {
 // job writes no files. Throws Error.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint unless the run has a checkpoint already. The one node that
-// `decides` resumes from the result; the others learn its choice in adopt_checkpoint().
-void fetch_checkpoint(NodeSetup& setup, bool decides);
+// `decides` resumes from the result; the others learn the founder's choice in adopt_checkpoint().
+// Returns what this node would choose, or nothing if it cannot reach the checkpoints.
+std::optional<ResumeFlags> fetch_checkpoint(NodeSetup& setup, bool decides);
 // Calls Frontend::on_folder.
 void announce_folder(const NodeSetup& setup);
 

@@ -29,20 +29,19 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
     largest_position_ = bytes;
     update_busy_allowance();
   }
-  if (const auto* changed = std::get_if<MembershipChanged>(std::get_if<Notice>(&event)))
-    note_members(changed->membership.members);
+  if (const auto* changed = std::get_if<MembershipChanged>(std::get_if<Notice>(&event))) {
+    current_members_ = changed->membership.members;
+    update_replacement_time();
+  }
+  if (const auto* stored = std::get_if<MembershipStored>(&event)) {
+    const std::lock_guard lock(stored_mutex_);
+    stored_ = stored->membership;
+    stored_changed_.notify_all();
+  }
   const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
   ClusterStateMachine::on(event, now, out);
   if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});
   if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
-}
-
-void WatchedCluster::note_members(const std::vector<Member>& members) {
-  current_members_ = members;
-  update_replacement_time();
-  const std::lock_guard lock(members_mutex_);
-  if (!members_) members_ = members;
-  members_changed_.notify_all();
 }
 
 // A replacement would start as slowly as this process has.
@@ -52,11 +51,10 @@ void WatchedCluster::update_replacement_time() {
   set_replacement_time(replacement_time(cost, current_members_, min_nodes_));
 }
 
-std::vector<Member> WatchedCluster::wait_for_members(const std::stop_token& stop, Duration limit) {
-  std::unique_lock lock(members_mutex_);
-  members_changed_.wait_for(lock, stop, std::chrono::nanoseconds(limit.ns),
-                            [this] { return members_.has_value(); });
-  return members_.value_or(std::vector<Member>{});
+Membership WatchedCluster::wait_for_store(const std::stop_token& stop) {
+  std::unique_lock lock(stored_mutex_);
+  stored_changed_.wait(lock, stop, [this] { return stored_.has_value(); });
+  return stored_.value_or(Membership{});
 }
 
 // A node sends no heartbeat while it handles an event. An averaging scheme copies or compresses a

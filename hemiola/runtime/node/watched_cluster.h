@@ -22,8 +22,8 @@ class WatchedCluster final : public ClusterStateMachine {
         events_(events) {}
 
   void on(Event& event, Instant now, Outbox& out) override;
-  // Blocks another thread until this node has a membership. Returns no members if it gives up.
-  std::vector<Member> wait_for_members(const std::stop_token& stop, Duration limit);
+  // Blocks another thread until the store has answered, and returns its latest answer.
+  Membership wait_for_store(const std::stop_token& stop);
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   // Set this, `averaged_values` and `state_bytes` before the event Prepared.
@@ -43,7 +43,6 @@ class WatchedCluster final : public ClusterStateMachine {
   uint32_t restored_routes() const override { return count_restored_routes(); }
   void report_stall(const std::string& line, Outbox& out) override;
   void abandon_program(const JobOver& over) override;
-  void note_members(const std::vector<Member>& members);
   void update_replacement_time();
   void update_busy_allowance();
 
@@ -53,9 +52,9 @@ class WatchedCluster final : public ClusterStateMachine {
   std::vector<Member> current_members_;
   // In bytes. Each 8 MiB allow one more second of silence.
   uint64_t largest_position_ = 0;
-  std::mutex members_mutex_;
-  std::condition_variable_any members_changed_;
-  std::optional<std::vector<Member>> members_;
+  std::mutex stored_mutex_;
+  std::condition_variable_any stored_changed_;
+  std::optional<Membership> stored_;
 };
 
 }  // namespace hemiola::runtime
