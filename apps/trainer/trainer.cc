@@ -165,7 +165,8 @@ struct NodeData {
         load_task(initial_job, run_sequentially, {.min_bytes = 0, .peers = remote.get()},
                   inherited());
       };
-      remote = std::make_unique<RemoteCache>(node.files, job.data, build_cache, other_files);
+      remote = std::make_unique<RemoteCache>(node.files, job.data, build_cache, other_files,
+                                             node.first_node);
     }
     const auto print_line = [events = node.events](const std::string& line) {
       events->text(line + "\n");

@@ -287,7 +287,9 @@ void ClusterStateMachine::form_first_membership(std::vector<Member> started, Ins
   if (founder.node != options_.self) coordinator_.reset();
   if (founder.node == options_.self && !coordinator_) coordinator_.emplace(options_, accounts_);
   if (!is_known || started.empty()) join_through(founder.node, founder.address, now, out);
-  if (coordinates()) coordinator_->expect(std::move(started), now, out);
+  if (!coordinates()) return;
+  out.notify(JoiningThrough{options_.self, started});
+  coordinator_->expect(std::move(started), now, out);
 }
 
 // The store has lost the membership, or has gone back to the older generation `stored`. The leader

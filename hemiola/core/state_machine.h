@@ -164,6 +164,7 @@ struct RebalanceReady {};
 // This node is not a member of the job yet, and asks `leader` to admit it.
 struct JoiningThrough {
   NodeId leader;
+  std::vector<Member> started = {};  // if this node is the founder, and a launcher has listed them
 };
 
 // All nodes are ready: workers may start.

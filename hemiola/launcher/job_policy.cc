@@ -177,7 +177,8 @@ bool JobPolicy::prevents_begin(const ProcessState& p) const {
   if (options_.needs_node_0 && p.ending() == Ending::unavailable) return true;
   const Node& node = nodes_.at(p.node);
   const bool is_needed = options_.needs_node_0 && p.node == 0;
-  if (!is_needed && !(p.host.empty() && p.node < options_.nodes)) return false;
+  const bool has_own_setup = p.user_program && !p.host.empty();
+  if (!is_needed && (has_own_setup || p.node >= options_.nodes)) return false;
   // After join(), a crash may be an accident, as in the running job.
   return reports_job_failure(p) || (p.is_fault() && !(p.report.joined && p.signal != 0)) ||
          (is_needed && !node.is_wanted) || node.failed_starts.all >= kMaxLossesBeforeBegin;
@@ -224,7 +225,7 @@ bool JobPolicy::lingers(const ProcessState& p, Instant now) const {
   // This grows with each process that exceeds it, so a program that only loads slowly gets through.
   const Duration longest = std::max(node.longest_start, longest_start_.value_or(Duration{}));
   return has_lasted(node.since.suspended, options_.hang_limit, now) ||
-         (!p.report.prepared &&
+         (!p.report.prepared && !p.report.finishing &&
           has_lasted(node.since.started, options_.hang_limit + longest + longest, now));
 }
 

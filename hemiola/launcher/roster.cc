@@ -268,6 +268,7 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
   if (proposal.attempt != attempt_ || next.nodes() == 0 ||
       proposal.after != membership_.generation || next.generation <= proposal.after)
     return;
+  if (holds_begin_ && membership_.nodes() == 0) return;
   // A channel that keeps breaking must not hold up the job for ever.
   const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
   const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
@@ -550,7 +551,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   attempt_ = attempt;
   max_nodes_ = max_nodes;
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;
-  has_ended_gracefully_ = is_stopping_ = false;
+  has_ended_gracefully_ = is_stopping_ = holds_begin_ = false;
   failed_starts_.clear();
   slow_starts_.clear();
   good_starts_.clear();
@@ -574,6 +575,8 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
 }
 
 std::vector<uint32_t> Roster::take_added_nodes() {
+  if (!removed_nodes_.empty())
+    return {};  // the caller must first learn that their numbers are free
   auto machines = usable_machines();
   if (membership_.nodes() == 0)
     std::erase_if(machines, [](const Machine* machine) { return machine->is_deferred; });

@@ -89,6 +89,8 @@ class Roster {
   MachineId leader() const { return leader_; }
   // Whether the others get the checkpoint or the data from it, so that they cannot begin alone.
   bool needs_node_0() const;
+  // While this is set, no first membership is stored, so a failed start does not begin after all.
+  void hold_begin(bool holds) { holds_begin_ = holds; }
   // While this is set, no process is started.
   void hold_starts(bool holds) { holds_starts_ = holds; }
 
@@ -200,7 +202,8 @@ class Roster {
   uint32_t founder_ = 0;
   bool has_founder_ = true;
   std::optional<Instant> minority_since_;  // its first proposal under this membership
-  bool holds_starts_ = false, is_stopping_ = false, has_ended_gracefully_ = false;
+  bool holds_starts_ = false, holds_begin_ = false, is_stopping_ = false,
+       has_ended_gracefully_ = false;
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;
   std::set<MachineId> slow_starts_, good_starts_;

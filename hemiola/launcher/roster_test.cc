@@ -69,6 +69,8 @@ class ModelFleet {
     uint64_t channel = 0;
     std::string last_status;
     Instant cut_until, relay_works_at, last_contact;
+    bool has_crashed = false;  // one of its nodes; more might get it set aside
+    std::vector<Member> started = {};
     Orders orders;
     std::map<uint64_t, Child> children;
     std::set<uint64_t> uploads;  // instances
@@ -112,7 +114,8 @@ class ModelFleet {
     for (auto& [instance, child] : victim->children) {
       if (random_.chance(0.01)) end(*victim, child);
       if (random_.chance(0.01)) child.frozen_until = within(0, 40);
-      if (random_.chance(0.01) && child.state.running) {
+      if (random_.chance(0.01) && child.state.running &&
+          !std::exchange(victim->has_crashed, true)) {
         end(*victim, child);
         child.state.exit_code = 128 + SIGSEGV;
       }
@@ -181,7 +184,8 @@ class ModelFleet {
 
   void obey(Agent& agent, const Orders& orders) {
     agent.orders = orders;
-    if (orders.membership.generation == Generation{0}) agent.orders.membership = {};
+    if (orders.membership.generation == Generation{0})
+      agent.started = std::exchange(agent.orders.membership.members, {});
     const std::string text = as_text(encode_membership(agent.orders.membership));
     const std::pair key(orders.attempt, orders.membership.generation);
     require(published_.emplace(key, text).first->second == text, "two memberships");
@@ -234,6 +238,7 @@ class ModelFleet {
     ProcessState& state = child.state;
     state.suspended = state.running && now_ < child.frozen_until;
     if (!state.running || state.suspended) return;
+    state.report.joined = state.report.prepared = !agent.is_broken;
     if (agent.is_broken) {
       end(agent, child);
       state.exit_code = 1;
@@ -254,7 +259,8 @@ class ModelFleet {
   // All links between machines are relayed, and any member may propose, without a majority.
   void propose(const Agent& own, const Child& proposer) {
     const Membership& known = own.orders.membership;
-    if (known.nodes() == 0 ? proposer.state.node != 0 : !proposer.state.report.advanced) return;
+    const bool founds = !own.started.empty() && own.started[0].node.value == proposer.state.node;
+    if (known.nodes() == 0 ? !founds : !proposer.state.report.advanced) return;
     std::map<uint64_t, Child*> reached;
     for (Agent& agent : agents_) {
       if (&agent != &own && now_ < std::max(own.relay_works_at, agent.relay_works_at)) continue;
@@ -271,7 +277,7 @@ class ModelFleet {
       if (!child->state.report.advanced && !known.has(node) && !next.has(node))
         next.members.push_back({.node = node, .instance = instance});
     }
-    if (known.nodes() == 0 && next.nodes() < roster_->common_startup().nodes) return;
+    if (known.nodes() == 0 && next.nodes() < own.started.size()) return;
     if (lost > 0 || next.nodes() > known.nodes()) {
       roster_->on_proposal({proposer.attempt, known.generation, next}, now_);
       save();
@@ -300,7 +306,7 @@ class ModelFleet {
     NodePlace place{
         .self = NodeId{node}, .joins_later = later, .precedes_job = !policy_->has_begun()};
     place.instance = newest_[node] = ++counter_;
-    roster_->start({.place = place});
+    roster_->start({.place = place, .user_program = is_script_});
   }
 
   void supervise() {
@@ -330,9 +336,11 @@ class ModelFleet {
 
   void begin() {
     const bool takes_over = roster_->can_take_over();
-    if (!takes_over) roster_->begin(++counter_, {}, kMaxNodes);
+    if (!takes_over) roster_->begin(++counter_, {.user_program = is_script_}, kMaxNodes);
     const uint32_t nodes = roster_->common_startup().nodes;
-    policy_.emplace(JobPolicy::Options{nodes, true, seconds(60), seconds(1800)}, history_);
+    policy_.emplace(
+        JobPolicy::Options{nodes, true, seconds(60), seconds(1800), false, roster_->needs_node_0()},
+        history_);
     for (uint32_t node = 0; node < nodes && !takes_over; ++node) start(node, false);
   }
 
@@ -343,10 +351,11 @@ class ModelFleet {
     }
     for (const uint32_t node : roster_->take_removed_nodes()) policy_->on_removed(node);
     const auto actions = policy_->update(states, roster_->membership(), now_);
+    roster_->hold_begin(policy_->is_ending());
+    for (const auto& [node, problem] : actions.set_aside) roster_->set_aside(node, problem);
     for (const uint32_t node : actions.kill) roster_->orders_for_node(node).kill = true;
     for (const uint32_t node : actions.start) start(node, true);
-    if (!policy_->has_begun() || policy_->is_ending() || sabotage_ == Sabotage::no_added_nodes)
-      return;
+    if (policy_->is_ending() || sabotage_ == Sabotage::no_added_nodes) return;
     for (const uint32_t node : roster_->take_added_nodes()) {
       policy_->on_added(node);
       start(node, true);
@@ -374,6 +383,7 @@ class ModelFleet {
   Random random_;
   const Sabotage sabotage_;
   const bool machines_fail_ = random_.chance(0.7);  // otherwise only the launcher does
+  const bool is_script_ = random_.chance(0.5);
   Instant now_ = Instant{} + seconds(10), outage_ends_;
   const Instant work_ends_ = machines_fail_ && random_.chance(0.7) ? within(0, 150) : kRecovered;
   uint64_t counter_ = 0;

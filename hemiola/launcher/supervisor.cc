@@ -135,6 +135,7 @@ class Supervisor {
     }
     for (const uint32_t node : roster_.take_removed_nodes()) policy_.on_removed(node);
     const JobPolicy::Actions actions = policy_.update(states, roster_.membership(), steady_now());
+    roster_.hold_begin(policy_.is_ending());
     for (const std::string& notice : actions.notices) print_notice(notice);
     for (const auto& [node, problem] : actions.set_aside) roster_.set_aside(node, problem);
     for (const uint32_t node : actions.kill) roster_.orders_for_node(node).kill = true;

@@ -77,7 +77,11 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* notice = std::get_if<Notice>(&event)) {
     if (const auto* changed = std::get_if<MembershipChanged>(notice))
       on_membership(changed->membership, out);
-    if (const auto* joining = std::get_if<JoiningThrough>(notice)) set_leader(joining->leader, out);
+    if (const auto* joining = std::get_if<JoiningThrough>(notice)) {
+      started_ = joining->started;
+      set_leader(joining->leader, out);
+      fail_requests_outside_job(out);
+    }
     if (std::holds_alternative<StopWorkers>(*notice)) {
       membership_changing_ = true;
       for (const auto& [id, ask] : pending_) {
@@ -125,13 +129,17 @@ std::optional<NodeId> FileStateMachine::preferred_peer() const {
 }
 
 bool FileStateMachine::is_outside_job(NodeId node) const {
-  if (membership_.members.empty()) return node == kCurrentLeader && leader_ == self_;
-  return node == kCurrentLeader ? membership_.participants() == 1 : !membership_.has(node);
+  if (!membership_.members.empty())
+    return node == kCurrentLeader ? membership_.participants() == 1 : !membership_.has(node);
+  // Until it is a member, a node has only a link to the leader, and the founder one to each node.
+  if (!leader_) return false;
+  if (leader_ != self_) return node != kCurrentLeader && node != leader_;
+  return node == kCurrentLeader ||
+         (!started_.empty() && std::ranges::count(started_, node, &Member::node) == 0);
 }
 
 void FileStateMachine::set_leader(NodeId leader, Outbox& out) {
   if (std::exchange(leader_, leader) == leader) return;
-  fail_requests_outside_job(out);
   for (const auto& [id, ask] : pending_) {
     if (ask->to == kCurrentLeader) send(id, *ask, out);
   }

@@ -52,7 +52,8 @@ class FileStateMachine : public StateMachine {
   std::set<NodeId> clients_;                         // nodes that have asked for something
   std::set<NodeId> links_;                           // nodes to which there is a connection
   std::optional<NodeId> leader_;
-  Membership membership_;  // empty until it is known
+  std::vector<Member> started_;  // see JoiningThrough
+  Membership membership_;        // empty until it is known
   bool membership_changing_ = false;
 };
 

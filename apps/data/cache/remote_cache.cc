@@ -74,9 +74,11 @@ bool sees_files(const DataOptions& data) {
 }
 
 RemoteCache::RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
-                         std::function<void()> build_cache, OtherFiles other_files)
+                         std::function<void()> build_cache, OtherFiles other_files,
+                         bool is_first_node)
     : exchange_(std::move(exchange)),
       reads_files_(data.cache.empty() || sees_files(data)),
+      is_first_node_(is_first_node),
       build_cache_(std::move(build_cache)),
       other_files_(std::move(other_files)) {
   exchange_->offer([this](const std::string& name) { return locate(name); });
@@ -98,12 +100,10 @@ std::string RemoteCache::locate(const std::string& name) {
   if (const auto other = other_files_.find(name); other != other_files_.end()) {
     return other->second(name);
   }
-  // A node that downloads the data never asks a peer to wait, because two such nodes would then
-  // wait for each other forever.
-  if (reads_files_) {
-    if (!loaded_) return "";
-    if (name == kCacheManifest && offered().folder.empty()) build_cache_();
-  }
+  // Two nodes that download the data must not wait for each other. The first node may ask the
+  // others to, and has to, because they have no other link before the job begins.
+  if (!loaded_ && (reads_files_ || is_first_node_)) return "";
+  if (reads_files_ && name == kCacheManifest && offered().folder.empty()) build_cache_();
   const Offered cache = offered();
   if (cache.folder.empty()) throw Error("this node has no cache of the data");
   if (name == kCacheManifest) return cache.folder + "/" + name;

@@ -29,12 +29,13 @@ class RemoteCache final : public CachePeers {
   // exchange's thread, and must load them again with `min_bytes = 0` and `peers = this`. This
   // object sets the exchange's only locator, so it also offers `other_files`.
   RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
-              std::function<void()> build_cache, OtherFiles other_files = {});
+              std::function<void()> build_cache, OtherFiles other_files = {},
+              bool is_first_node = false);
   ~RemoteCache() override;
   RemoteCache(const RemoteCache&) = delete;
   RemoteCache& operator=(const RemoteCache&) = delete;
 
-  // Until this call, a node that sees the files tells peers to wait for its cache.
+  // Until this call, the first node and one that sees the files tell peers to wait for its cache.
   void finish_loading() { loaded_ = true; }
 
   // Returns nothing if this node sees the files, caching is off, or no peer has the data.
@@ -56,6 +57,7 @@ class RemoteCache final : public CachePeers {
 
   const std::shared_ptr<FileExchange> exchange_;
   const bool reads_files_;  // false if this node downloads the data
+  const bool is_first_node_;
   const std::function<void()> build_cache_;
   const OtherFiles other_files_;
   std::atomic<bool> loaded_{false};

@@ -352,8 +352,9 @@ Roster RealNode::expected_roster() {
   if (!spans_machines() || !config.survives() || node_->declared().replication_factor() == 1)
     return {};
   std::vector<Member> started = cluster_->wait_for_store(ended_.get_token()).members;
-  if (started.size() != config.cluster.nodes) return {};
   std::ranges::sort(started, {}, &Member::node);
+  const uint32_t nodes = config.cluster.nodes;
+  if (started.size() != nodes || started.back().node.value >= nodes) return {};
   return {.backups = backup_ranks(started)};
 }
 
@@ -372,7 +373,7 @@ void RealNode::on_ready(const std::exception* failure) {
   if (failure) return refuse(*failure);
   try {
     locate_run();
-    const bool joins_later = place_.joins_later || has_job_begun();
+    const bool joins_later = !place_.precedes_job || has_job_begun();
     Roster roster = joins_later ? Roster{} : expected_roster();
     const std::lock_guard lock(mutex_);
     if (over_) return;
