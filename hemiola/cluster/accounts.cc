@@ -181,10 +181,9 @@ std::string Accounts::explain(const Member& node, Instant now) const {
   const double minutes = std::ceil(wait_of(node.domain.machine, node.node, now).seconds() / 60);
   return fmt::format(
       "{} waits as a standby: it has cost the others {} more than it has saved them, because {}; "
-      "it "
-      "is tried again in {}",
+      "it is tried again in {:.0f} min",
       node.description(), human_seconds(std::ceil(-account.balance)), text_of(account.cause),
-      fmt::format("{:.0f} min", minutes));
+      minutes);
 }
 
 std::optional<NodeId> Accounts::member_to_dismiss() const {

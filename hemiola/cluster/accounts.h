@@ -6,9 +6,8 @@
 //    ones, else those that are getting the model, else busy ones, else those that have just joined
 //    or gone. Work for the whole job, such as the writer's, is free unless it never ends.
 //  - At all other times, a node that does a share s of the work is credited s / (1 - s) of the
-//  time,
-//    because the others would need that much longer. So stalls that all nodes have alike, as for
-//    compiling, put nobody in debt.
+//    time, because the others would need that much longer. So stalls that all nodes have alike, as
+//    for compiling, put nobody in debt.
 //  - Only work pays a debt. Waiting does not, so each failure leads to a longer wait.
 //
 // Each node of a machine has its own balance, so that a broken GPU cannot live on its neighbours'

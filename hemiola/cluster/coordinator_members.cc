@@ -71,7 +71,7 @@ void Coordinator::propose_membership(Instant now, Outbox& out) {
 }
 
 void Coordinator::propose_first_membership(Instant now, Outbox& out) {
-  if (early_failure_ || !gate_.is_open(now)) return;
+  if (early_failure_ || !gate_.update(now)) return;
   const std::vector<NodeId> late = gate_.unready();
   if (!late.empty() && !std::exchange(has_logged_absence_, true)) {
     out.log(Level::warning, fmt::format("the job begins without {}, which may join later: the "

@@ -117,7 +117,6 @@ struct ClusterOptions {
 
   // Identifies the run. The node that creates the first membership stores it there.
   std::string run;
-  bool may_found = true;  // it knows from which checkpoint the run begins
 
   Duration end_wait = seconds(1);  // how long nodes wait for each other when the job ends
   // A worker or node that waits for others longer than this logs what it is waiting for.

@@ -12,8 +12,7 @@
 // StopWorkers or JobOver. Only Fail may come at any time; with kNoWorker it concerns the whole
 // node. JobOver is emitted once, and no call is read or completed after it.
 //
-// The initial members wait without a limit until all have loaded their data. A running job admits a
-// node only after its Prepared event, so that training never waits for a newcomer's data.
+// A node becomes a member only after its Prepared event, so that members never wait for its data.
 //
 // If the job survives failures, a roll call decides which nodes to remove. Otherwise a broken
 // connection ends the job once it has a membership.

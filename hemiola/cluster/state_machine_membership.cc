@@ -277,16 +277,13 @@ void ClusterStateMachine::form_first_membership(std::vector<Member> started, Ins
   store_.clear_absence();
   joining_.members = 0;
   const Member founder = started.empty() ? Member{NodeId{0}, options_.rendezvous} : started[0];
-  if (founder.node == options_.self && !options_.may_found) {
-    return end_with({.reason = name_of(options_.self) +
-                               " cannot begin the job, because it has not got its checkpoint"},
-                    out);
-  }
   const bool is_known =
       founder.node == joining_.leader && founder.address == joining_.leader_address;
   if (founder.node != options_.self) coordinator_.reset();
   if (founder.node == options_.self && !coordinator_) coordinator_.emplace(options_, accounts_);
-  if (!is_known || started.empty()) join_through(founder.node, founder.address, now, out);
+  // A founder that was replaced for a moment has forgotten who had asked to join.
+  if (!is_known || started.empty() || connections_.is_connected(founder.node))
+    join_through(founder.node, founder.address, now, out);
   if (!coordinates()) return;
   out.notify(JoiningThrough{options_.self, started});
   coordinator_->expect(std::move(started), now, out);

@@ -20,7 +20,7 @@ auto fields_of(ProcessState& p) {
   return std::tie(p.instance, p.pid, p.running, p.suspended, p.got_signal, p.killed_by_supervisor,
                   p.signal, p.exit_code, r.joined, r.advanced, r.finishing, r.outcome,
                   r.last_work.items, r.last_work.loop_end, r.last_work.in_collective, r.standby,
-                  r.progress, r.awaits_code, r.prepared);
+                  r.progress, r.awaits_code, r.prepared, r.can_found);
 }
 auto fields_of(LiveState& s) {
   return std::tie(s.epoch, s.epochs, s.epoch_share, s.loss, s.samples_per_second, s.nodes,

@@ -60,6 +60,7 @@ size_t NodeReports::parse_message(std::string_view bytes) {
   const char kind = bytes[0];
   if (kind != kOutcomeMessage && kind != kStandbyMessage && kind != kProgressMessage) {
     if (kind == kJoinedMessage) report_.joined = true;
+    if (kind == kCanFoundMessage) report_.can_found = true;
     if (kind == kPreparedMessage) report_.prepared = true;
     if (kind == kAdvancedMessage) report_.advanced = true;
     if (kind == kAwaitsCodeMessage) report_.awaits_code = true;

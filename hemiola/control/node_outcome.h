@@ -2,6 +2,7 @@
 // because a user's program has exit codes of its own and may keep running long after the job.
 //
 //   'j'                          it joins the job, and must later report an outcome
+//   'c'                          it can be the founder: it listens, and has any checkpoint
 //   'l'                          it has loaded its data, and is ready to be admitted
 //   'a'                          it has advanced the job for the first time
 //   'f'                          the job has ended on this node, which is writing its results
@@ -26,6 +27,7 @@
 namespace hemiola {
 
 inline constexpr char kJoinedMessage = 'j';
+inline constexpr char kCanFoundMessage = 'c';
 inline constexpr char kPreparedMessage = 'l';
 inline constexpr char kAdvancedMessage = 'a';
 inline constexpr char kAwaitsCodeMessage = 'w';
@@ -63,6 +65,7 @@ struct NodeReport {
   std::string progress = {};                // the latest, if it is the leader
   LastWork last_work = {};                  // its agent adds this after its end
   bool awaits_code = false;                 // it follows the outcome
+  bool can_found = false;
 };
 
 NodeOutcome node_outcome(const JobOver& over);

@@ -18,7 +18,7 @@ struct NodePlace {
   std::string listen = {}, agent = {}, store_socket = {};
   bool on_one_machine = false;  // the job's nodes all have this agent
   bool is_launchers = false;    // its agent is the launcher's own
-  bool joins_later = false;     // it is a replacement, or was added to a running job
+  bool joins_later = false;     // it is not among the processes that the attempt began with
   // The process was started before the job began, as far as its launcher knows, so it cannot get
   // the job's state from other nodes. This may also be true of a replacement.
   bool precedes_job = true;

@@ -111,6 +111,8 @@ void SupervisorLink::report_progress(const std::string& progress) {
     send_on_control(fd_, message.data(), message.size());
 }
 
+void SupervisorLink::report_can_found() { send_on_control(fd_, &kCanFoundMessage, 1); }
+
 void SupervisorLink::report_prepared() { send_on_control(fd_, &kPreparedMessage, 1); }
 
 void SupervisorLink::report_advance() { send_on_control(fd_, &kAdvancedMessage, 1); }

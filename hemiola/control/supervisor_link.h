@@ -35,6 +35,7 @@ class SupervisorLink {
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);
   // These are no outcomes, and may be called often and in any thread.
+  void report_can_found();
   void report_prepared();
   void report_advance();
   void report_standby(const std::string& reason);

@@ -7,8 +7,6 @@
 //   machine use NodeIds, and NodeCore translates between the two.
 // - They get only messages of their own generation. Older ones are dropped, and newer ones are kept
 //   until their generation begins.
-// - If a node joins while it is still loading its data, they are created on Prepared, and then
-//   receive the events of the current generation that they have missed.
 #pragma once
 
 #include <array>

@@ -323,7 +323,7 @@ void Fleet::end(JobPolicy::Result& result) {
                 (roster_.has_lost_member() || roster_.has_lost_founder());
   result.was_false_start = config_.survives() && roster_.has_lost_founder();
   if (config_.survives() && !has_succeeded && !result.was_false_start &&
-      roster_.defer_unready_machines()) {
+      roster_.slots() >= config_.cluster.min_nodes && roster_.defer_unready_machines()) {
     result.was_false_start = true;
     result.restart = JobPolicy::Result::Restart::yes;
     return;

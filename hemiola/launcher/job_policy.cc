@@ -10,7 +10,6 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kMaxLossesBeforeBegin = 3;
 // Nodes that have not met cannot remove a suspended one.
 constexpr Duration kMaxSuspensionBeforeBegin = seconds(3);
 constexpr Duration kJoinWarningTime = seconds(300);
@@ -180,8 +179,9 @@ bool JobPolicy::prevents_begin(const ProcessState& p) const {
   const bool has_own_setup = p.user_program && !p.host.empty();
   if (!is_needed && (has_own_setup || p.node >= options_.nodes)) return false;
   // After join(), a crash may be an accident, as in the running job.
-  return reports_job_failure(p) || (p.is_fault() && !(p.report.joined && p.signal != 0)) ||
-         (is_needed && !node.is_wanted) || node.failed_starts.all >= kMaxLossesBeforeBegin;
+  const bool has_crashed_in_job = p.report.joined && p.signal != 0;
+  const bool is_mistake = reports_job_failure(p) || (p.is_fault() && !has_crashed_in_job);
+  return is_mistake || (is_needed && !node.is_wanted) || node.failed_starts.are_many();
 }
 
 void JobPolicy::fail_if_it_cannot_begin(std::span<const ProcessState> processes, Instant now) {
@@ -191,7 +191,8 @@ void JobPolicy::fail_if_it_cannot_begin(std::span<const ProcessState> processes,
     return;
   for (auto& [number, node] : nodes_) {
     const auto end = std::exchange(node.early_end, std::nullopt);
-    if (!end || !(ended_by_error(*end) || (are_too_few && !node.is_wanted))) continue;
+    const bool is_missed = are_too_few && !node.is_wanted;
+    if (!end || !(ended_by_error(*end) || node.failed_starts.are_many() || is_missed)) continue;
     has_failed_ = true;
     add_unresolved(*end, now);
   }
@@ -200,7 +201,7 @@ void JobPolicy::fail_if_it_cannot_begin(std::span<const ProcessState> processes,
 bool JobPolicy::can_go_on(std::span<const ProcessState> processes, Instant now) const {
   if (has_failed_ || success_ != Ending::none) return false;
   const auto was_only_lost = [](const auto& entry) {
-    return entry.second.ended_start && entry.second.failed_starts.by_error == 0;
+    return entry.second.ended_start && entry.second.failed_starts.may_be_accidents();
   };
   // The processes of a program that never joins work separately, so each must get its turn.
   if (never_joined_ > 0 && !has_begun_ && signal_ == 0 &&

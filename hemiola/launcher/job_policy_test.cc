@@ -465,6 +465,18 @@ TEST_F(StartingJob, An_error_on_all_machines_is_that_of_the_job) {
   EXPECT_EQ(policy_->result().exit_code, 7);
 }
 
+TEST_F(StartingJob, Processes_that_are_killed_in_turn_do_not_keep_it_alive_for_ever) {
+  begin({});
+  for (int i = 0; i < 30 && !policy_->is_ending(); ++i) {
+    ASSERT_FALSE(processes_.empty());
+    processes_.front().signal = SIGKILL;
+    end(processes_.front().node, 128 + SIGKILL);
+    update(), update();
+  }
+  EXPECT_TRUE(policy_->is_ending());
+  EXPECT_FALSE(policy_->result().failures.empty());
+}
+
 TEST_F(StartingJob, It_ends_when_too_few_nodes_are_left_and_no_machine_can_come) {
   begin({.min_nodes = 3});
   policy_->on_removed(1);

@@ -15,7 +15,7 @@ NextStart decide_restart(FailedStarts failed, Duration since_last_start, bool ha
   constexpr Duration kShortestInterval = milliseconds(250), kLongestInterval = seconds(60);
   if (!works_elsewhere && has_job_begun)
     return {later, "it will be started again when the job advances"};
-  if (!works_elsewhere && failed.by_error > 0)
+  if (!works_elsewhere && !failed.may_be_accidents())
     return {later, "it will be started again when another node is ready"};
   if (failed.by_error >= kErrorsToSetAside)
     return {never, fmt::format("it is set aside after {} failed starts", failed.by_error)};

@@ -16,6 +16,9 @@ namespace hemiola {
 struct FailedStarts {
   uint32_t all = 0;
   uint32_t by_error = 0;  // the others were killed, or lost with their machine
+
+  bool are_many() const { return all >= 3; }
+  bool may_be_accidents() const { return by_error == 0 && !are_many(); }
 };
 
 struct NextStart {

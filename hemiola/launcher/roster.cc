@@ -240,7 +240,7 @@ void Roster::take_states(const Status& status) {
       machines_.at(p.machine).is_dismissed = p.state.becomes_standby();
     if (p.state.report.awaits_code && !chosen.report.awaits_code)
       note_refusal(p.machine, p.state.end_message());
-    if (p.state.report.joined && !p.joined_at) p.joined_at = now_;
+    if (p.state.report.can_found && !p.can_found_since) p.can_found_since = now_;
     if (is_member(p) &&
         (p.state.ending() == Ending::stopped || p.state.ending() == Ending::finished))
       has_ended_gracefully_ = true;
@@ -272,7 +272,7 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
   // A channel that keeps breaking must not hold up the job for ever.
   const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
   const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {
-    const auto& [machine, state, orders, joined_at] = entry.second;
+    const auto& [machine, state, orders, can_found_since] = entry.second;
     const NodeId node{state.node};
     if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
       return false;
@@ -413,9 +413,11 @@ bool Roster::is_starting(const Process& p) const {
 void Roster::choose_founder() {
   const auto current = processes_.find(founder_);
   const bool may_come = current != processes_.end() && is_starting(current->second);
-  if (may_come && current->second.joined_at) return;
+  has_founder_ = has_founder_ || may_come;
+  if (may_come && current->second.can_found_since) return;
   for (const auto& [node, p] : processes_) {
-    if (!is_starting(p) || !p.joined_at || (may_come && now_ - *p.joined_at < kWaitForFounder))
+    if (!is_starting(p) || !p.can_found_since ||
+        (may_come && now_ - *p.can_found_since < kWaitForFounder))
       continue;
     founder_ = node;
     has_founder_ = true;

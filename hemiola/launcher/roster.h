@@ -14,7 +14,7 @@
 //    restored. A machine without other slots is then refused, as is a convicted one if the job
 //    runs elsewhere too.
 //  - Node 0 is the founder (core/membership.h). If it is lost or late, and has nothing that the
-//    others need, one that has called join() takes its place.
+//    others need, one that is ready for that takes its place.
 #pragma once
 
 #include <map>
@@ -144,7 +144,7 @@ class Roster {
     MachineId machine = 0;
     ProcessState state;
     Orders::Process orders;
-    std::optional<Instant> joined_at = {};
+    std::optional<Instant> can_found_since = {};
   };
 
   void give_label(Machine& machine);

@@ -238,7 +238,7 @@ class ModelFleet {
     ProcessState& state = child.state;
     state.suspended = state.running && now_ < child.frozen_until;
     if (!state.running || state.suspended) return;
-    state.report.joined = state.report.prepared = !agent.is_broken;
+    state.report.joined = state.report.can_found = state.report.prepared = !agent.is_broken;
     if (agent.is_broken) {
       end(agent, child);
       state.exit_code = 1;
@@ -501,7 +501,7 @@ TEST(Roster, A_minority_removes_the_others_only_when_the_launcher_does_not_hear_
   }
 }
 
-TEST(Roster, A_node_that_has_called_join_replaces_a_founder_which_is_late_unless_that_is_needed) {
+TEST(Roster, A_node_that_can_found_replaces_a_founder_which_is_late_unless_that_is_needed) {
   for (const bool resumes : {false, true}) {
     Status first{.machine = 1, .probes = {{2, true}}}, second{.machine = 2};
     Roster roster({}, kSilenceLimit, {});
@@ -519,7 +519,7 @@ TEST(Roster, A_node_that_has_called_join_replaces_a_founder_which_is_late_unless
     roster.begin(1, common, 2);
     for (uint32_t n = 0; n < 2; ++n)
       roster.start({.place = {.self = NodeId{n}, .instance = n + 1}});
-    second.processes = {{.instance = 2, .report = {.joined = true}, .running = true}};
+    second.processes = {{.instance = 2, .report = {.can_found = true}, .running = true}};
     EXPECT_EQ(founder_at(1), 0u);
     EXPECT_EQ(founder_at(2 + Roster::kWaitForFounder.seconds()), resumes ? 0u : 1u);
   }

@@ -153,7 +153,7 @@ class Supervisor {
     if (was_killed) job_.listener(NodeKilled{p.node, signal});
     add_end(ends_, {p.node, p.pid, p.host.empty() ? "here" : p.host, p.end_summary(),
                     (steady_now() - start_time_).seconds(), job_.starts[p.node] - 1});
-    has_notable_end_ = has_notable_end_ || was_killed || p.joins_later ||
+    has_notable_end_ = has_notable_end_ || was_killed || !p.precedes_job ||
                        p.ending() == Ending::lost ||
                        (p.ending() == Ending::left && job_.signals.first() == 0);
   }

@@ -120,8 +120,9 @@ struct Config {
   // For checkpoints that are kept elsewhere, such as in an object store. This function copies the
   // newest one to this machine and returns its folder, which must be the same path on all nodes, or
   // an empty string if there is none. Unless `resume` has found a checkpoint, the job resumes from
-  // the folder that this function returns on node 0. That also holds under `hemiola run`. Nodes
-  // that join a running job may skip the function, and simulate() never calls it.
+  // the folder that this function returns on node 0, or on another node if that one is late. That
+  // also holds under `hemiola run`. Nodes that join a running job may skip the function, and
+  // simulate() never calls it.
   std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the model's parameters

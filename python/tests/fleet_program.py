@@ -47,7 +47,7 @@ def epochs(run):
 
 
 def exact_steps():
-    run = hemiola.join()
+    run = hemiola.join(resume="start" if Path(sys.argv[2], "has_start").exists() else None)
     while Path("preparing").exists():
         work()
     weights = np.arange(1000, dtype=np.float32)

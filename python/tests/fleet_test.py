@@ -831,6 +831,23 @@ def test_machines_start_side_by_side_and_a_late_one_joins_a_resumed_job(network,
     assert has_lost_no_epoch(a, b) and notes("starts") == ["a", "b", "c"]
 
 
+def test_a_script_resumes_from_a_folder_that_only_its_first_machine_has(network, fleet):
+    a, b = map(network.public, "ab")
+    fleet.listen("checkpoint.every=2 epochs")
+    fleet.finish(fleet.add(a))
+    shutil.move(fleet.run, a.disk / "start")
+    shutil.rmtree("solo")
+    Path("finish").rename("has_start")
+    a.shell("rm -r runs")
+    fleet.listen("--min-nodes=2")
+    agents = [fleet.join(a)]
+    fleet.wait_until(lambda: "1 of 2 nodes" in log_of(fleet.home))
+    agents.append(fleet.join(b))
+    fleet.wait_for_training(b)
+    fleet.finish(*agents)
+    assert int(notes("epochs-b")[0]) > 1 and notes("starts").count("b") == 1
+
+
 def test_a_program_that_has_never_worked_fails_the_job(network, fleet):
     (a := network.public("a")).shell("touch broken")
     fleet.listen()

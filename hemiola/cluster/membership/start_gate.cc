@@ -8,6 +8,11 @@ size_t StartGate::needed() const {
   return options_.survives_failures ? std::max(options_.min_nodes, 1u) : options_.nodes;
 }
 
+// Without a launcher, nobody would report that a node was refused, or start it again.
+bool StartGate::lacks_nodes() const {
+  return planner_.joining().size() < needed() || (!is_supervised() && !absent().empty());
+}
+
 bool StartGate::has_other_machine(NodeId node) const {
   const auto own = std::ranges::find(started_, node, &Member::node);
   return std::ranges::any_of(started_, [&](const Member& other) {
@@ -15,7 +20,7 @@ bool StartGate::has_other_machine(NodeId node) const {
   });
 }
 
-bool StartGate::is_open(Instant now) {
+bool StartGate::update(Instant now) {
   size_t ready = 0;
   Duration wait;
   for (const auto& [node, join] : planner_.joining()) {
@@ -23,7 +28,7 @@ bool StartGate::is_open(Instant now) {
     ++ready;
     wait = std::max(wait, join.waits_for_others);
   }
-  if (ready < needed()) {
+  if (ready < needed() || lacks_nodes()) {
     ready_since_.reset();
     return false;
   }

@@ -4,8 +4,8 @@
 // Once enough nodes are ready, the others get as long as those ask for in their Join.
 #pragma once
 
+#include <algorithm>
 #include <optional>
-#include <span>
 #include <vector>
 
 #include "hemiola/cluster/membership/membership_planner.h"
@@ -30,9 +30,10 @@ class StartGate {
   // Whether the failure of this node may be due to its machine, so that others can do better.
   bool has_other_machine(NodeId node) const;
 
-  bool is_open(Instant now);
+  // Returns whether the job may begin.
+  bool update(Instant now);
   // Whether so few have connected that it cannot open.
-  bool lacks_nodes() const { return planner_.joining().size() < needed(); }
+  bool lacks_nodes() const;
 
   std::vector<NodeId> expected() const;
   std::vector<NodeId> absent() const;  // they have not connected

@@ -303,6 +303,8 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   const std::vector<Member> before = std::exchange(members_, membership.members);
   if (before.empty()) {
     joined_running_job_ = membership.begun;
+    if (!driver_.simulated && !membership.begun)
+      require_founders_checkpoint(membership.run, attachment_.flags);
     if (!driver_.simulated && adopt_checkpoint(config_, membership.run, attachment_.flags))
       open_run(membership.begun);
     if (resumed_) cluster.resume_from(resumed_->log());

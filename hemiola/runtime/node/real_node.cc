@@ -83,6 +83,7 @@ RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
     install_signal_handlers();
     connect();
     if (!is_alone()) start_loop();
+    if (supervisor_ && fetched_) supervisor_->report_can_found();
   } catch (const std::exception& error) {
     if (supervisor_) supervisor_->report(error);
     wait_until_over();
@@ -189,7 +190,6 @@ void RealNode::connect() {
   Flags as_founder = setup_.flags;
   if (fetched_ && *fetched_) as_founder.resume = *fetched_;
   cluster.run = encode_run_identity(as_founder);
-  cluster.may_found = fetched_.has_value();
 
   auto core = std::make_unique<NodeCore>(place_.self);
   core_ = core.get();

@@ -172,7 +172,11 @@ std::optional<ResumeFlags> fetch_checkpoint(NodeSetup& setup, bool decides) try 
   if (folder.empty()) return ResumeFlags{};
   if (decides) return setup.flags.resume = checkpoint_to_resume(setup, folder, *setup.events);
   EventStream silent({.quiet = true});
-  return checkpoint_to_resume(setup, folder, silent);
+  try {
+    return checkpoint_to_resume(setup, folder, silent);
+  } catch (const Error&) {
+    return std::nullopt;  // the folder may exist only on node 0's machine
+  }
 } catch (const Error& error) {
   // This node can get the checkpoint or the state from the others.
   if (decides || error.code() != ErrorCode::unavailable) throw;
@@ -243,6 +247,15 @@ bool adopt_checkpoint(const EngineConfig& config, const std::string& identity, F
   if (resume.number > 0)
     resume.path = checkpoint_folder(config, flags) + "/" + checkpoint_name(resume.number);
   return true;
+}
+
+void require_founders_checkpoint(const std::string& identity, const Flags& flags) {
+  Flags founders;
+  if (!flags.resume || !decode_run_identity(identity, founders) || founders.resume) return;
+  throw Error(
+      fmt::format("this machine has found the checkpoint {}, but the one that began the job has "
+                  "found none; keep the checkpoints where all machines can reach them",
+                  flags.resume.path));
 }
 
 }  // namespace hemiola::runtime

@@ -30,8 +30,10 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 // Links `checkpoints` in the run's folder to checkpoint.dir, if that is elsewhere.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
-// The launcher does not know of a checkpoint that node 0 has fetched. Takes that from `identity`
-// (Membership::run), and returns whether there was one. Throws Error.
+// The launcher does not know of a checkpoint that the founder has fetched. Takes that from
+// `identity` (Membership::run), and returns whether there was one. Throws Error.
 bool adopt_checkpoint(const EngineConfig& config, const std::string& identity, Flags& flags);
+// Throws Error if this node has a checkpoint, but the job is about to begin without one.
+void require_founders_checkpoint(const std::string& identity, const Flags& flags);
 
 }  // namespace hemiola::runtime

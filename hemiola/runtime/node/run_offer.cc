@@ -81,7 +81,6 @@ PathResolver RunOffer::with_run_files(PathResolver others) const {
 }
 
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call) {
-  // The first leader is node 0, but a job that is running already need not have that node.
   const FileTransfer transfer(run_call, kCurrentLeader);
   RemoteRun run{flags};
   const std::string text = read_offer(transfer);
