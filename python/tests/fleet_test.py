@@ -838,11 +838,13 @@ def test_a_script_resumes_from_a_folder_that_only_its_first_machine_has(network,
     shutil.move(fleet.run, a.disk / "start")
     shutil.rmtree("solo")
     Path("finish").rename("has_start")
-    a.shell("rm -r runs")
-    fleet.listen("--min-nodes=2")
+    a.shell("rm -r runs; touch preparing"), b.shell("touch preparing")
+    fleet.listen()
     agents = [fleet.join(a)]
-    fleet.wait_until(lambda: "1 of 2 nodes" in log_of(fleet.home))
+    fleet.wait_until(lambda: notes("starts").count("a") == 2)
     agents.append(fleet.join(b))
+    fleet.wait_until(lambda: "node 1 has connected" in log_of(fleet.home))
+    a.shell("rm preparing"), b.shell("rm preparing")
     fleet.wait_for_training(b)
     fleet.finish(*agents)
     assert int(notes("epochs-b")[0]) > 1 and notes("starts").count("b") == 1
