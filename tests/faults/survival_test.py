@@ -300,8 +300,8 @@ def test_a_worker_that_throws_ends_only_its_own_node(hemiola, node):
                         f"--throw={node}:60")
     try:
         stderr, summary = finish(hemiola, run, FEW_EPOCHS)
-        assert (f"node {node}, worker {node}: step 60 throws because of --throw; "
-                "started again") in stderr
+        assert re.search(f"node {node}, worker {node}: step 60 throws because of --throw; "
+                         "(it will be )?started again", stderr), stderr
         assert "failed" in stderr and "Traceback" not in stderr, stderr
         assert summary["survived"]["nodes_lost"] == 1, stderr
     finally:
