@@ -131,18 +131,21 @@ void Accounts::on_tick(std::span<const std::optional<Activities>> members, Durat
     account.stall = 0;
     if (!has_steps_ && (members[rank].value_or(0) & kProgressing))
       account.share = 1.0 / static_cast<double>(members.size());
-    credit(account, passed.seconds());
+    credit(members_[rank], passed.seconds());
   }
 }
 
-void Accounts::credit(Account& account, double seconds) {
+void Accounts::credit(const Key& key, double seconds) {
+  Account& account = accounts_.at(key);
   if (account.share == 0) return;
   account.has_worked = true;
   if (!std::exchange(account.has_ever_worked, true))
     account.best_balance = account.balance = std::max(account.balance, kFirstCredit);
   const double saved =
       account.share < 1 ? seconds * account.share / (1 - account.share) : kMostCredit;
-  account.balance = std::min(account.balance + saved, kMostCredit);
+  // The nodes of a machine share the cost of a fault that they have together, and so the limit.
+  const auto nodes = static_cast<double>(std::ranges::count(members_, key.first, &Key::first));
+  account.balance = std::min(account.balance + saved, std::max(kMostCredit / nodes, kFirstCredit));
   account.best_balance = std::max(account.best_balance, account.balance);
 }
 

@@ -85,7 +85,7 @@ class Accounts {
   // Returns their ranks, which may be none.
   std::vector<size_t> awaited(std::span<const std::optional<Activities>> members,
                               Cost& cause) const;
-  void credit(Account& account, double seconds);
+  void credit(const Key& key, double seconds);
 
   const ClusterSabotage sabotage_;
   std::map<Key, Account> accounts_;

@@ -108,14 +108,17 @@ void ClusterStateMachine::leave_if_in_the_way(Instant now, Outbox& out) {
   const Activities job = membership_.nodes() > 1 ? status_.activities_in(membership_)
                          : is_awaited            ? kWaiting
                                                  : 0;
+  // Too few nodes save their progress, and the job starts again with the one that waits.
+  const bool would_be_too_few =
+      membership_.nodes() == 1 ||
+      (membership_.nodes() <= options_.min_nodes && !(job & kHasWaitingNode));
   // A node that lacks the model may have no other donor.
-  const bool needs_node = !options_.survives_failures ||
-                          membership_.nodes() <= std::max(options_.min_nodes, 1u) ||
-                          (job & kLacksModel);
+  const bool needs_node = !options_.survives_failures || would_be_too_few || (job & kLacksModel);
   const auto [action, warning] =
       hang_detector_.judge(node_.workers(), {job, stopping_, needs_node});
-  status_.set_activities(options_.self,
-                         hang_detector_.activities() | (node_.lacks_model() ? kLacksModel : 0));
+  status_.set_activities(options_.self, hang_detector_.activities() |
+                                            (node_.lacks_model() ? kLacksModel : 0) |
+                                            (is_awaited ? kHasWaitingNode : 0));
   if (!warning.empty()) report_stall(warning, out);
   if (action == HangDetector::Action::none) return;
   if (action == HangDetector::Action::exit) return end_as_hung(out);

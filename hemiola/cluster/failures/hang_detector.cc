@@ -8,6 +8,16 @@
 #include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
+namespace {
+
+void raise_limit(HangLimits::ByWork& limits, WorkerSample::State work, Duration limit) {
+  const auto kind = static_cast<size_t>(work);
+  if (kind >= limits.size()) return;
+  limits[kind] =
+      std::max({limits[kind], static_cast<uint32_t>(limit.seconds()), HangLimits::kLeastSeconds});
+}
+
+}  // namespace
 
 void HangDetector::Stall::end() { *this = {.longest_before = std::max(longest_before, length)}; }
 
@@ -16,20 +26,16 @@ bool HangDetector::Stall::becomes_unusual() {
          !std::exchange(was_reported, true);
 }
 
-Duration HangLimits::of(WorkerSample::State work, Duration most) const {
-  const auto kind = static_cast<size_t>(work);
-  const bool has_limit = kind < seconds.size() && seconds[kind] > 0;
-  return has_limit ? std::min(hemiola::seconds(seconds[kind]), most) : most;
-}
-
-void HangLimits::raise(WorkerSample::State work, Duration limit) {
-  const auto kind = static_cast<size_t>(work);
-  if (kind >= seconds.size()) return;
-  seconds[kind] = std::max({seconds[kind], static_cast<uint32_t>(limit.seconds()), kLeastSeconds});
-}
-
 void HangLimits::merge(const HangLimits& other) {
-  std::ranges::transform(seconds, other.seconds, seconds.begin(), std::ranges::max);
+  std::ranges::transform(measured, other.measured, measured.begin(), std::ranges::max);
+  std::ranges::transform(doubled, other.doubled, doubled.begin(), std::ranges::max);
+}
+
+Duration HangDetector::limit_of(const Worker& worker) const {
+  const auto kind = static_cast<size_t>(worker.sample.state);
+  if (kind >= limits.measured.size() || limits.measured[kind] == 0) return options_.hang_limit;
+  return std::min(seconds(std::max(limits.measured[kind], worker.doubled_limits[kind])),
+                  options_.hang_limit);
 }
 
 HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples, Job job) {
@@ -42,10 +48,12 @@ HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples,
     const WorkerSample before = std::exchange(worker.sample, samples[w]);
     const auto& [progress, state] = worker.sample;
     if (progress != before.progress || state != before.state) {
-      limits.raise(before.state, Duration{HangLimits::kFactor * worker.unchanged.ns});
+      raise_limit(limits.measured, before.state,
+                  Duration{HangLimits::kFactor * worker.unchanged.ns});
       worker.unchanged = {};
       worker.holds_up.end();
       worker.is_hung = false;
+      worker.doubled_limits = limits.doubled;
     }
     if (progress != before.progress) {
       activities_ |= kProgressing;
@@ -68,15 +76,14 @@ void HangDetector::judge_busy(Worker& worker, Job job, Verdict& verdict) {
     verdict.warning = fmt::format("the others have waited {} for the program of {}, which {}",
                                   text_of(stall.length), name_of(options_.self), consequence);
   };
-  const Duration limit =
-      job.needs_node ? options_.hang_limit : limits.of(work, options_.hang_limit);
+  const Duration limit = job.needs_node ? options_.hang_limit : limit_of(worker);
   if (is_awaited) stall.length = stall.length + options_.heartbeat;
   if (stall.becomes_unusual()) warn("may hang; it is replaced after " + text_of(limit));
   const bool delays_stop =
       work != WorkerSample::State::saving && std::min(stall.length, job.stopping) >= kStopGrace;
   if (!worker.is_hung && is_awaited && stall.length >= limit) {
     worker.is_hung = true;
-    limits.raise(work, limit + limit);
+    raise_limit(limits.doubled, work, limit + limit);
     warn(limit == options_.hang_limit
              ? "is removed as hung (cluster.hang_limit_s)"
              : "is removed as hung, because no such work has taken nearly as long");

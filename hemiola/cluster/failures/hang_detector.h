@@ -42,7 +42,8 @@ struct WorkerSample {
 // waited for others, been busy, or done work for the whole job, such as saving.
 using Activities = uint8_t;
 inline constexpr Activities kProgressing = 1, kWaiting = 2, kBusy = 4, kServing = 8;
-inline constexpr Activities kLacksModel = 16;  // of a node
+inline constexpr Activities kLacksModel = 16;      // of a node
+inline constexpr Activities kHasWaitingNode = 32;  // of the leader
 
 // For how long a node may hold up a job that is stopping, and how long it then has to leave.
 inline constexpr Duration kStopGrace = seconds(10);
@@ -54,10 +55,11 @@ struct HangLimits {
 
   // By WorkerSample::State. A single block may be a whole evaluation, so until one has ended there
   // is no limit, which 0 stands for.
-  std::array<uint32_t, 5> seconds = {kLeastSeconds, 0, kLeastSeconds, kLeastSeconds, kLeastSeconds};
+  using ByWork = std::array<uint32_t, 5>;
+  ByWork measured = {kLeastSeconds, 0, kLeastSeconds, kLeastSeconds, kLeastSeconds};
+  // These apply only to work that begins later, because the nodes of a machine hang together.
+  ByWork doubled = {};
 
-  Duration of(WorkerSample::State work, Duration most) const;
-  void raise(WorkerSample::State work, Duration limit);
   void merge(const HangLimits& other);
 };
 
@@ -101,8 +103,10 @@ class HangDetector {
     Duration unchanged;  // for how long that has been its sample
     Stall holds_up;      // it was busy while another worker waited
     bool is_hung = false;
+    HangLimits::ByWork doubled_limits = {};  // when the sample last changed
   };
 
+  Duration limit_of(const Worker& worker) const;
   void judge_busy(Worker& worker, Job job, Verdict& verdict);
   void judge_standstill(Activities job, Verdict& verdict);
 

@@ -45,8 +45,19 @@ TEST_F(HangDetectorTest,
   worker_.state = WorkerSample::State::update;
   stall(60, kWaiting);
   EXPECT_EQ(action_, Action::leave);
-  EXPECT_EQ(detector_.limits.of(worker_.state, seconds(1800)), seconds(120));
-  EXPECT_EQ(detector_.limits.of(WorkerSample::State::micro_batch, seconds(1800)), seconds(1800));
+  stall(119, kWaiting);
+  EXPECT_EQ(action_, Action::none);
+}
+
+TEST_F(HangDetectorTest, Nodes_that_hang_together_do_not_double_each_others_limit) {
+  HangDetector neighbour(options_);
+  const WorkerSample hung{1, WorkerSample::State::update};
+  for (int second = 0; second <= 62; ++second) {
+    neighbour.judge({&hung, 1}, {kWaiting});
+    detector_.limits.merge(neighbour.limits);
+    if (second >= 2) action_ = detector_.judge({&hung, 1}, {kWaiting}).action;
+  }
+  EXPECT_EQ(action_, Action::leave);
 }
 
 TEST_F(HangDetectorTest, The_first_evaluation_and_a_node_that_the_job_needs_get_the_whole_limit) {
