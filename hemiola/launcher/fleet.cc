@@ -169,8 +169,11 @@ void Fleet::notice(const std::string& text) {
 // A node that writes to the terminal itself also draws the bar.
 void Fleet::follow_progress() {
   const ProcessState* leader = roster_.leading_process();
-  if (auto latest = leader ? decode_as<JobProgress>(leader->report.progress) : std::nullopt)
+  if (auto latest = leader ? decode_as<JobProgress>(leader->report.progress) : std::nullopt) {
     progress_ = std::move(latest);
+    if (std::exchange(progress_text_, leader->report.progress) != leader->report.progress)
+      progress_at_ = steady_now();
+  }
   const bool is_relayed = is_open_to_machines() || !options_.hosts.empty();
   const bool shows =
       is_relayed && leader && !leader->report.finishing && progress_ && progress_->wants_bar;
@@ -190,7 +193,8 @@ JobStatus Fleet::status() const {
                    .folder = welcome_.run_folder,
                    .state = state,
                    .checkpoint_age = results_.age_of_checkpoint(),
-                   .machines = roster_.overview()};
+                   .machines = roster_.overview(),
+                   .live_age = (steady_now() - progress_at_).seconds()};
   if (status.state == "training" && !roster_.hears_most_members()) status.state = "out of contact";
   if (progress_) status.add(*progress_);
   return status;

@@ -123,6 +123,8 @@ class Fleet {
 
   Console console_;
   std::optional<JobProgress> progress_;  // the latest of any leader
+  std::string progress_text_;
+  Instant progress_at_;
   std::string last_notice_;
   Instant next_refusal_notice_;
   std::optional<Instant> paused_since_;  // the end of the last attempt that had begun

@@ -50,6 +50,7 @@ void JobPolicy::on_signal(int signal, Instant now) {
     blame_.on_stop(now);
   }
   signal_ = signal;
+  track(signalled_at_, true, now);
 }
 
 void JobPolicy::on_removed(uint32_t node) {
@@ -233,6 +234,8 @@ bool JobPolicy::lingers(const ProcessState& p, Instant now) const {
 bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
   if (kills_all_) return true;
   if (p.report.awaits_code) return is_ending() || !nodes_.at(p.node).is_wanted;
+  const bool has_nothing_to_save = p.report.joined && !p.report.prepared && !p.report.advanced;
+  if (has_nothing_to_save && has_lasted(signalled_at_, kExitTime, now)) return true;
   const Times& since = nodes_.at(p.node).since;
   const Duration patience = options_.patience + kGrace;
   if (p.user_program && p.is_graceful() && success_ != Ending::none && !has_failed_) {

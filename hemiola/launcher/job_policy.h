@@ -129,6 +129,7 @@ class JobPolicy {
   Ending success_ = Ending::none;        // or finished or stopped
   std::optional<Instant> ending_since_;  // reset if the members go on after all
   int signal_ = 0;
+  std::optional<Instant> signalled_at_;
   Instant faults_count_from_;  // the time of the signal, unless the job had failed by then
   bool kills_all_ = false, has_signalled_program_ = false;
 

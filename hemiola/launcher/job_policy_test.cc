@@ -477,6 +477,14 @@ TEST_F(StartingJob, Processes_that_are_killed_in_turn_do_not_keep_it_alive_for_e
   EXPECT_FALSE(policy_->result().failures.empty());
 }
 
+TEST_F(StartingJob, A_stop_does_not_wait_for_a_process_that_hangs_while_it_loads) {
+  begin({});
+  process(0).report = {.joined = true, .outcome = NodeOutcome{kStoppedEarlyStatus}};
+  policy_->on_signal(SIGINT, now_);
+  for (int i = 0; i < 4; ++i) ASSERT_EQ(std::ranges::count(update().kill, 0u), 0);
+  EXPECT_EQ(std::ranges::count(update().kill, 0u), 1);
+}
+
 TEST_F(StartingJob, It_ends_when_too_few_nodes_are_left_and_no_machine_can_come) {
   begin({.min_nodes = 3});
   policy_->on_removed(1);

@@ -28,7 +28,10 @@ std::string headline(const JobStatus& status) {
   if (const auto& live = status.live) {
     parts.push_back(position_text(*live));
     if (live->loss != 0) parts.push_back(fmt::format("loss {:.4g}", live->loss));
-    if (status.state == "training") {
+    const bool stands_still = status.live_age > std::max(30.0, 5 * live->step_seconds);
+    if (status.state == "training" && stands_still) {
+      parts.push_back("no step for " + human_seconds(std::floor(status.live_age)));
+    } else if (status.state == "training") {
       parts.push_back(live->step_seconds > 0
                           ? human_seconds(live->step_seconds) + " a step"
                           : human_count(live->samples_per_second) + " samples/s");

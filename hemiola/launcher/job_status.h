@@ -38,6 +38,7 @@ struct JobStatus {
   std::optional<LiveState> live = {};
   std::optional<double> checkpoint_age = {};  // in seconds
   std::vector<MachineStatus> machines = {};
+  double live_age = 0;  // in seconds
 
   // Adds what only the leader knows.
   void add(const JobProgress& progress);

@@ -24,6 +24,12 @@ TEST(JobStatus, The_text_is_a_table_that_cannot_control_the_terminal) {
             "home     2      training   75 %  20 Mbit/s  it helps?[2J\n");
 }
 
+TEST(JobStatus, A_job_that_stands_still_does_not_show_its_earlier_speed) {
+  JobStatus status = status_with(MachineState::training);
+  status.live_age = 45;
+  EXPECT_TRUE(status_text(status).starts_with("train  step 3 of 9  loss 1.5  no step for 45 s  c"));
+}
+
 TEST(JobStatus, The_shares_from_before_a_loss_are_not_shown) {
   const Json status = parse_json(status_json(status_with(MachineState::silent)), "status");
   const Json::Array& machines = *status.find("machines")->array();

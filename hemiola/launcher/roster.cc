@@ -413,7 +413,7 @@ bool Roster::is_starting(const Process& p) const {
 void Roster::choose_founder() {
   const auto current = processes_.find(founder_);
   const bool may_come = current != processes_.end() && is_starting(current->second);
-  has_founder_ = has_founder_ || may_come;
+  has_founder_ = has_founder_ || (may_come && places_.contains(founder_));
   if (may_come && current->second.can_found_since) return;
   for (const auto& [node, p] : processes_) {
     if (!is_starting(p) || !p.can_found_since ||
@@ -555,7 +555,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;
   has_ended_gracefully_ = is_stopping_ = holds_begin_ = false;
   failed_starts_.clear();
-  slow_starts_.clear();
+  unready_node_0_ = 0;
   good_starts_.clear();
   founder_ = 0;
   has_founder_ = true;
@@ -673,9 +673,11 @@ void Roster::forget(uint32_t node) {
     good_starts_.insert(p.machine);
   } else if (p.state.is_fault()) {
     failed_starts_[p.machine] = p.state.end_message();
-  } else if (p.state.ending() == Ending::dismissed) {
-    slow_starts_.insert(p.machine);
   }
+  // A built-in model's errors are about its data, which are the same everywhere.
+  const bool may_work_elsewhere = p.state.user_program || p.state.ending() == Ending::dismissed;
+  if (node == 0 && needs_node_0() && may_work_elsewhere)
+    unready_node_0_ = p.state.report.prepared || p.state.is_graceful() ? 0 : p.machine;
 }
 
 // An attempt that begins with a machine that differs from the checkpoint must not cost it its
@@ -729,12 +731,16 @@ void Roster::set_aside(uint32_t node, const std::string& problem, ErrorCode caus
 // A failure ends the attempt before the other machines have had their time.
 bool Roster::defer_unready_machines() {
   if (membership_.nodes() > 0) return false;
+  // What has failed after join() on so many machines in turn is the program.
+  constexpr ptrdiff_t kMostTries = 3;
+  if (std::ranges::count_if(usable_machines(), &Machine::is_deferred) + 1 >= kMostTries)
+    unready_node_0_ = 0;
   std::vector<MachineId> unready;
   bool has_other = false;
   for (const Machine* machine : usable_machines()) {
     const MachineId id = machine->status.machine;
     if (machine->is_deferred) continue;
-    if (failed_starts_.empty() ? slow_starts_.contains(id) : failed_starts_.contains(id)) {
+    if (failed_starts_.empty() ? id == unready_node_0_ : failed_starts_.contains(id)) {
       unready.push_back(id);
     } else {
       has_other = true;

@@ -206,7 +206,8 @@ class Roster {
        has_ended_gracefully_ = false;
   bool has_run_before_ = false;
   std::map<MachineId, std::string> failed_starts_;
-  std::set<MachineId> slow_starts_, good_starts_;
+  std::set<MachineId> good_starts_;
+  MachineId unready_node_0_ = 0;  // its machine, if its last process has ended before it was ready
   // By node. A node keeps its place from one process to the next.
   std::map<uint32_t, Slot> places_;
   std::set<Slot> retired_;  // also in later attempts, until the user starts a node there

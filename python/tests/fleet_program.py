@@ -50,6 +50,9 @@ def exact_steps():
     run = hemiola.join(resume="start" if Path(sys.argv[2], "has_start").exists() else None)
     while Path("preparing").exists():
         work()
+    if Path("fails_to_load").exists():
+        os.kill(os.getpid(), int(Path("fails_to_load").read_text()))
+        raise OSError("no data")
     weights = np.arange(1000, dtype=np.float32)
     run._require_same([Fingerprint("example", "example 0", Path("other_data").exists())])
     if Path(sys.argv[2], "large_state").exists():
@@ -81,7 +84,7 @@ def exact_steps():
 
 def tables():
     run = hemiola.join()
-    counts = run.table("counts", rows=50, dim=1, exact=True)
+    counts = run.table("counts", rows=50, dim=1, exactly_once=True)
     for _ in epochs(run):
         for block in run.blocks(len(IDS), size=10):
             counts.push(IDS[block], np.ones((10, 1), np.float32))

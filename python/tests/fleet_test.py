@@ -831,6 +831,27 @@ def test_machines_start_side_by_side_and_a_late_one_joins_a_resumed_job(network,
     assert has_lost_no_epoch(a, b) and notes("starts") == ["a", "b", "c"]
 
 
+@pytest.mark.parametrize("signal_number", [0, 9])
+def test_a_resumed_job_begins_elsewhere_if_its_first_machine_fails_after_join(network, fleet,
+                                                                            signal_number):
+    a, b, c = map(network.public, "abc")
+    fleet.listen()
+    (first := fleet.add(a)).terminate()
+    assert exit_codes(first) == [STOPPED]
+    b.shell(f"touch preparing; echo {signal_number} > fails_to_load"), c.shell("touch loading")
+    broken = fleet.join(b)
+    fleet.wait_until(lambda: "b" in notes("starts"))
+    healthy = fleet.join(c)
+    fleet.wait_until(lambda: "c" in notes("starts"))
+    b.shell("rm preparing")
+    fleet.wait_until(lambda: notes("starts").count("c") == 2)
+    c.shell("rm loading")
+    fleet.wait_for_training(c)
+    broken.kill()
+    fleet.finish(healthy)
+    assert has_lost_no_epoch(a, c)
+
+
 def test_a_script_resumes_from_a_folder_that_only_its_first_machine_has(network, fleet):
     a, b = map(network.public, "ab")
     fleet.listen("checkpoint.every=2 epochs")
