@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 48;
+inline constexpr uint16_t kWireVersion = 49;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is

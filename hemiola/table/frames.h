@@ -37,6 +37,8 @@ class Frames {
   Writer& open(NodeId to, Section kind, TableId table = {}, size_t expected_bytes = 0);
   // Whether a frame to `to` has been started, so that another section costs no network message.
   bool is_open(NodeId to) const { return drafts_[to.value].writer.has_value(); }
+  // Ends the frame for this node before the event does.
+  void send(NodeId to);
   void flush();
 
   // Appends the frame's sections to received(). Returns false if the frame is malformed.
@@ -62,7 +64,6 @@ class Frames {
   };
 
   static void close_section(Draft& draft);
-  void send(NodeId to);
   // Appends the frame's sections to received_.
   bool split(NodeId from, const Bytes& frame);
 

@@ -26,11 +26,12 @@ enum class Section : uint8_t {
   credit,       // nothing: a worker of the sender has ended a step, so more refreshes may follow
 
   // From an owner
-  rows,         // RowsHead, then records, or rows without keys in the order of a pull
-  round,        // Clock through which subscribed copies are complete; ends a batch of refreshes
-  recall,       // keys whose leases must end
-  grant,        // keys whose subscriptions become leases
-  push_status,  // PushStatus
+  rows,          // RowsHead, then records, or rows without keys in the order of a pull
+  round_begins,  // nothing; precedes a long batch of refreshes, in an earlier frame
+  round,         // Clock through which subscribed copies are complete; ends a batch of refreshes
+  recall,        // keys whose leases must end
+  grant,         // keys whose subscriptions become leases
+  push_status,   // PushStatus
 
   // Backups (recovery/replicator.h)
   backup,          // the number of a batch, watermarks, then snapshots (recovery/snapshot.h)
@@ -101,7 +102,9 @@ struct PushHead {
   Clock clock;          // `bsp strict` applies pushes in the order of (clock, worker)
   WorkerId worker;
   OptimizerStep step;
-  uint64_t pull = 0;  // if not 0, the keys are those of the pull with this PullHead::request
+  uint32_t pull = 0;  // if not 0, the keys are those of the pull with this PullHead::request
+  // If not 0, the number of updates, which are coded without their zeros (codec/zero_skipping.h).
+  uint32_t sparse_updates = 0;
 };
 
 // An owner's acknowledgement of a node's pushes. Both fields are values of PushHead::number.

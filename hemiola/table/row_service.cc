@@ -123,6 +123,7 @@ bool RowService::handle(const ReceivedSection& section) {
     case Section::credit:
       return is_from_member && handle_as_owner(section);
     case Section::rows:
+    case Section::round_begins:
     case Section::round:
     case Section::recall:
     case Section::grant:
@@ -160,6 +161,8 @@ bool RowService::handle_from_owner(const ReceivedSection& section) {
   bool is_well_formed = true;
   if (section.kind == Section::rows) {
     is_well_formed = parts.fetcher.on_rows(section.from, head, rest_of(reader));
+  } else if (section.kind == Section::round_begins) {
+    parts.fetcher.on_round_begins(section.from);
   } else if (section.kind == Section::round) {
     parts.fetcher.on_round(section.from, reader.get<Clock>());
   } else {
@@ -269,7 +272,7 @@ void RowService::flush(const FlushCall& call, RowUses& uses) {
   parts.evictor.note_unpinned();
   if (call.operation == Operation::tick) {
     if (wanted_.hot_rows) wanted_.hot_rows->tick();
-    parts.fetcher.send_credits();
+    parts.fetcher.tick();
   }
   if (call.operation == Operation::tick || call.operation == Operation::barrier)
     parts.evictor.tick();
@@ -296,7 +299,8 @@ void RowService::act_on_intents(WorkerId worker, Clock clock) {
   const CachePolicy& policy = table_.policy;
   for (Intent& intent : intents_.activate(worker, clock, context_.now)) {
     const bool is_ahead = intent.last > clock + 1 || table_.options.placement.adapts();
-    const CopyMode mode = is_ahead ? policy.mode_on_intent() : policy.mode_on_demand();
+    const CopyMode mode =
+        parts.fetcher.affordable(is_ahead ? policy.mode_on_intent() : policy.mode_on_demand());
     // A subscription is kept fresh anyway, so its first values need not wait for a clock.
     const Clock needed =
         mode == CopyMode::temporary

@@ -46,6 +46,28 @@ INSTANTIATE_TEST_SUITE_P(Schemes, Sweep,
                            return name;
                          });
 
+// Enough rows and clocks for the nodes to notice the backlog, and to suspend their subscriptions.
+std::string violation_on_a_slow_link(uint64_t seed, Sabotage sabotage) {
+  Plan plan = random_plan(seed, seed % 2 ? "essp(1)" : "essp(2)");
+  plan.nodes = 2 + static_cast<uint32_t>(seed % 3);
+  plan.rows = 120, plan.rows_per_read = 30, plan.pushes = 60;
+  plan.phases = 2, plan.ticks = 8, plan.intents = 0.3;
+  plan.tables.resize(1);
+  plan.tables[0].sabotage = sabotage;
+  sim::WorldOptions world = random_world(seed, plan.nodes);
+  world.network.nic_bytes_per_second = 1e6;
+  return run(plan, std::move(world)).violation;
+}
+
+TEST(SweepBacklog, Reads_stay_fresh_enough_when_refreshes_give_way) {
+  for (const uint64_t seed : seeds(12, 300))
+    ASSERT_EQ(violation_on_a_slow_link(seed, Sabotage::none), "") << replay(seed);
+  int caught = 0;
+  for (uint64_t seed = 1; seed <= 8; ++seed)
+    caught += !violation_on_a_slow_link(seed, Sabotage::unsubscribed_late).empty();
+  EXPECT_GE(caught, 2);
+}
+
 TEST(SweepSeeds, The_same_seed_gives_an_identical_run) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     const Plan plan = varied_plan(seed, "essp(2)");

@@ -84,6 +84,15 @@ void CacheEvictor::count_refresh(uint32_t slot) {
   if (copy.unused_refreshes >= kMaxUnusedRefreshes) review(slot);
 }
 
+void CacheEvictor::unsubscribe(uint32_t slot, Clock complete) {
+  CacheEntry& copy = cache_.entry(slot);
+  if (table_.options.sabotage == Sabotage::unsubscribed_late) complete = complete + 1;
+  copy.complete = std::max(copy.complete, complete);
+  copy.state = CopyKind::temporary;
+  unsubscribed_.add(copy.owner, copy.key);
+  keep_for(slot, table_.policy.lifetime_of_temporary());
+}
+
 void CacheEvictor::tick() {
   const auto due = reviews_.extract(++ticks_);
   if (due.empty()) return;

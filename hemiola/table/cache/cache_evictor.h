@@ -30,6 +30,8 @@ class CacheEvictor {
   // fetched.
   void review(uint32_t slot);
   void count_refresh(uint32_t slot);
+  // Makes a subscribed copy a temporary one, which has all updates of the clocks below `complete`.
+  void unsubscribe(uint32_t slot, Clock complete);
   // A worker has ended a step. Reviews the slots that are due.
   void tick();
   void note_unpinned() { size_of_next_search_ = 0; }

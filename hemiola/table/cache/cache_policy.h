@@ -44,6 +44,8 @@ class CachePolicy {
     return subscribes ? CopyMode::subscription : CopyMode::temporary;
   }
   bool has_subscriptions() const { return mode_on_intent() != CopyMode::temporary; }
+  // Whether temporary copies can take their place on a link that is backed up.
+  bool may_suspend_subscriptions() const { return !placement_.adapts() && rule_.bounded(); }
   // A copy that is neither refreshed nor changed in place, and seldom used again, is not worth an
   // entry in the cache. Each worker then keeps the rows of its next steps (access/step_access.h).
   bool bypasses_cache() const { return !has_subscriptions() && !adds_ && !fits_ && !rule_.strict; }

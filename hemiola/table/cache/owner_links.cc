@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "hemiola/codec/zero_skipping.h"
 #include "hemiola/table/records.h"
 
 namespace hemiola::table {
@@ -20,15 +21,24 @@ size_t OwnerLinks::send_part(NodeId owner, PushLog::Push& push, std::span<const 
                              std::span<const std::byte> updates) {
   table_.log.sent(push, owner, keys.size_bytes() + updates.size());
   PushHead head = push.head;
+  const std::optional<size_t> sparse_size = size_without_zeros(updates);
+  if (sparse_size) head.sparse_updates = static_cast<uint32_t>(keys.size());
   if (const auto pull = recent_[owner.value].take_with(keys)) {
     head.pull = pull->request;
     keys = {};
   }
-  const size_t bytes = updates.size() + keys.size() * table_.format.key_bytes();
-  Writer& writer = context_.frames.open(owner, Section::push, table_.id, sizeof head + bytes);
-  std::memcpy(writer.put(head).skip(updates.size()), updates.data(), updates.size());
+  const size_t bytes = sparse_size.value_or(updates.size()),
+               key_bytes = keys.size() * table_.format.key_bytes();
+  Writer& writer =
+      context_.frames.open(owner, Section::push, table_.id, sizeof head + bytes + key_bytes);
+  std::byte* const to = writer.put(head).skip(bytes);
+  if (sparse_size) {
+    skip_zeros(updates, {to, bytes});
+  } else {
+    std::memcpy(to, updates.data(), bytes);
+  }
   put_keys(writer, table_.format, keys);
-  return bytes;
+  return bytes + key_bytes;
 }
 
 void OwnerLinks::resend_log() {

@@ -39,17 +39,23 @@ void RowFetcher::fetch(FetchCall& call) {
     if (waiting.empty() || waiting.back().call != &call) waiting.push_back({&call, {}});
     waiting.back().slots.push_back(slot);
     ++call.missing;
-    // A subscribed copy becomes fresh with its owner's next round.
-    const bool is_on_its_way =
-        copy.pulls_in_flight > 0 && copy.requested >= call.needed && copy.requested <= call.clock;
-    if (copy.is_subscribed() || is_on_its_way) continue;
-    const CopyMode mode = call.kind == ReadKind::lookup ? CopyMode::temporary
-                          : wanted_.is_hot(key)         ? CopyMode::subscription
-                                                        : table_.policy.mode_on_demand();
-    if (mode == CopyMode::temporary) evictor_.keep_for(slot, table_.policy.lifetime_of_temporary());
-    request(slot, mode, call.needed);
+    request_unless_due(slot, call);
   }
   send_pulls(call.needed);
+  note_waits();
+}
+
+void RowFetcher::request_unless_due(uint32_t slot, const FetchCall& call) {
+  const CacheEntry& copy = cache_.entry(slot);
+  // A subscribed copy becomes fresh with its owner's next round.
+  const bool is_on_its_way =
+      copy.pulls_in_flight > 0 && copy.requested >= call.needed && copy.requested <= call.clock;
+  if (copy.is_subscribed() || is_on_its_way) return;
+  const CopyMode mode = call.kind == ReadKind::lookup ? CopyMode::temporary
+                        : wanted_.is_hot(copy.key)    ? CopyMode::subscription
+                                                      : affordable(table_.policy.mode_on_demand());
+  if (mode == CopyMode::temporary) evictor_.keep_for(slot, table_.policy.lifetime_of_temporary());
+  request(slot, mode, call.needed);
 }
 
 void RowFetcher::prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks) {
@@ -64,8 +70,8 @@ void RowFetcher::prefetch(std::span<const Key> keys, CopyMode mode, Clock needed
     if (is_temporary) evictor_.keep_for(slot, clocks);
     if (copy.is_subscribed() || copy.subscribing) continue;
     // If the rows are wanted for later clocks, even a copy that is fresh enough is fetched again,
-    // to get newer values.
-    const bool is_for_now = clocks == 1 || table_.options.staleness.bound == 0;
+    // to get newer values, provided that the link has room.
+    const bool is_for_now = clocks == 1 || table_.options.staleness.bound == 0 || is_backed_up();
     const bool is_sufficient = (copy.pulls_in_flight > 0 && copy.requested >= needed) ||
                                (is_for_now && cache_.is_fresh(copy, needed));
     if (is_temporary && is_sufficient) continue;
@@ -131,6 +137,7 @@ bool RowFetcher::on_rows(NodeId owner, const RowsHead& head, std::span<const std
     if (head.mode != CopyMode::refresh && copy->pulls_in_flight == 0) return false;
     install(slots[i], head, packer_.get(form, records->row(i)));
   }
+  if (head.mode == CopyMode::refresh && is_backed_up()) unsubscribe(owner, slots, head.complete);
   if (head.mode == CopyMode::refresh) return true;
   if (head.mode != CopyMode::temporary && credits_[owner.value] == Credit::no_subscription)
     owe_credit(owner);
@@ -139,6 +146,19 @@ bool RowFetcher::on_rows(NodeId owner, const RowsHead& head, std::span<const std
   }
   wake_workers(owner);
   return true;
+}
+
+void RowFetcher::unsubscribe(NodeId owner, std::span<const uint32_t> slots, Clock complete) {
+  for (const uint32_t slot : slots) {
+    if (slot != RowCache::kNoSlot && cache_.entry(slot).is_subscribed())
+      evictor_.unsubscribe(slot, complete);
+  }
+  evictor_.notify_owners();
+  wake_workers(owner);
+  for (const auto& [call, awaited] : waiting_[owner.value]) {
+    for (const uint32_t slot : awaited) request_unless_due(slot, *call);
+    send_pulls(call->needed);
+  }
 }
 
 void RowFetcher::install(uint32_t slot, const RowsHead& head, const float* row) {
@@ -184,8 +204,20 @@ void RowFetcher::set_values(uint32_t slot, const float* row) {
   vec().refresh(value, cache_.base(slot), row, format.adds() ? format.length() : format.values());
 }
 
+void RowFetcher::on_round_begins(NodeId owner) {
+  if (table_.policy.may_suspend_subscriptions()) arriving_rounds_.insert(owner);
+  note_waits();
+}
+
+void RowFetcher::note_waits() {
+  const auto has_calls = [](const std::vector<Waiting>& calls) { return !calls.empty(); };
+  backlog_.set_held_up(!arriving_rounds_.empty() && std::ranges::any_of(waiting_, has_calls),
+                       context_.now);
+}
+
 void RowFetcher::on_round(NodeId owner, Clock complete) {
   cache_.set_round(owner, complete);
+  arriving_rounds_.erase(owner);
   owe_credit(owner);
   wake_workers(owner);
 }
@@ -209,6 +241,7 @@ void RowFetcher::wake_workers(NodeId owner) {
     call.waited_for = owner;
     return waiting.slots.empty();
   });
+  note_waits();
 }
 
 void RowFetcher::owe_credit(NodeId owner) {
@@ -216,7 +249,8 @@ void RowFetcher::owe_credit(NodeId owner) {
     owed_credits_.push_back(owner);
 }
 
-void RowFetcher::send_credits() {
+void RowFetcher::tick() {
+  backlog_.tick(context_.now);
   for (const NodeId owner : owed_credits_) {
     context_.frames.open(owner, Section::credit, table_.id);
     credits_[owner.value] = Credit::given;

@@ -10,9 +10,11 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <vector>
 
+#include "hemiola/table/cache/backlog_detector.h"
 #include "hemiola/table/cache/cache_evictor.h"
 
 namespace hemiola::table {
@@ -31,11 +33,16 @@ class RowFetcher {
   // Requests rows for the next `clocks` clocks. If the table does not fit into the cache, it stops
   // once half of the cache is reserved for rows in flight.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
+  // `wanted`, or a temporary copy while a link is backed up.
+  CopyMode affordable(CopyMode wanted) const {
+    return is_backed_up() ? CopyMode::temporary : wanted;
+  }
   // Called at the end of a step. Lets the owners send one more round (owner/row_server.h).
-  void send_credits();
+  void tick();
 
   // on_rows() returns false for a malformed message.
   bool on_rows(NodeId owner, const RowsHead& head, std::span<const std::byte> rows);
+  void on_round_begins(NodeId owner);
   void on_round(NodeId owner, Clock complete);
   void on_grant(std::span<const Key> keys);
 
@@ -51,6 +58,11 @@ class RowFetcher {
     std::vector<uint32_t> slots;
   };
 
+  bool is_backed_up() const { return backlog_.suspends_subscriptions(); }
+  // Requests a copy that a worker waits for, unless a pull or a round will bring it.
+  void request_unless_due(uint32_t slot, const FetchCall& call);
+  // Ends the subscriptions of copies that have just been refreshed.
+  void unsubscribe(NodeId owner, std::span<const uint32_t> slots, Clock complete);
   void request(uint32_t slot, CopyMode mode, Clock needed);
   void send_pull(NodeId owner, Clock needed);
   void send_pulls(Clock needed);
@@ -61,6 +73,8 @@ class RowFetcher {
   // Subtracts the rows of `owner` that are now fresh from `missing` in the waiting requests.
   void wake_workers(NodeId owner);
   void owe_credit(NodeId owner);
+  // Call this when `waiting_` or `arriving_rounds_` has changed.
+  void note_waits();
 
   Context& context_;
   NodeTable& table_;
@@ -84,6 +98,8 @@ class RowFetcher {
   enum class Credit : uint8_t { no_subscription, owed, given };
   std::vector<Credit> credits_;  // by owner
   std::vector<NodeId> owed_credits_;
+  std::set<NodeId> arriving_rounds_;  // their owners
+  BacklogDetector backlog_{context_.place.workers_per_node};
 
   // The owner and the start of the pull whose round trip is being measured.
   std::optional<std::pair<NodeId, Instant>> timed_pull_;

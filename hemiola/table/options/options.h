@@ -21,6 +21,7 @@ enum class Sabotage : uint8_t {
   replay_skipped,      // on receiving a row, a node does not reapply its pushes in flight
   renewal_skipped,     // a later step keeps its row, although an earlier step gets a newer value
   bound_off_by_one,    // a read accepts a copy that is one step too old
+  unsubscribed_late,   // a copy whose subscription has ended counts as refreshed once more
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied
   residual_forgotten,  // the part of an update that lossy compression drops is never sent

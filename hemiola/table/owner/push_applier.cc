@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "hemiola/codec/zero_skipping.h"
 #include "hemiola/table/clock_tree.h"
 #include "hemiola/table/records.h"
 
@@ -30,8 +31,16 @@ std::optional<PushApplier::Push> PushApplier::parse(NodeId from, const Bytes& bo
   const auto head = reader.get<PushHead>();
   if (!reader.ok() || !format.accepts(head.kind)) return std::nullopt;
   const size_t bytes = format.form_of(head.kind).bytes();
-  const size_t count = reader.left() / (bytes + (head.pull == 0 ? format.key_bytes() : 0));
-  reader.skip(count * bytes);
+  size_t count = head.sparse_updates;
+  std::optional<Bytes> updates;
+  if (count > 0) {
+    updates = restore_zeros(reader, count * bytes / sizeof(float));
+  } else {
+    count = reader.left() / (bytes + (head.pull == 0 ? format.key_bytes() : 0));
+    reader.skip(count * bytes);
+    updates = body.slice(sizeof head, count * bytes);
+  }
+  if (!updates) return std::nullopt;
   std::shared_ptr<PulledKeys> target;
   if (head.pull != 0) {
     target = pulls_[from.value].take_named(head.pull);
@@ -39,7 +48,7 @@ std::optional<PushApplier::Push> PushApplier::parse(NodeId from, const Bytes& bo
     target = std::make_shared<PulledKeys>(PulledKeys{.keys = std::move(listed->keys)});
   }
   if (!target || target->keys.size() != count || !reader.finished()) return std::nullopt;
-  return Push{from, head, std::move(target), body.slice(sizeof head, count * bytes)};
+  return Push{from, head, std::move(target), std::move(*updates)};
 }
 
 bool PushApplier::on_push(NodeId from, const Bytes& body) {
@@ -47,7 +56,7 @@ bool PushApplier::on_push(NodeId from, const Bytes& body) {
   if (!push) return false;
   Sender& sender = senders_[from.value];
   sender.status.received = push->head.number;
-  sender.unreported_bytes += body.size();
+  sender.unreported_bytes += std::max(body.size(), push->updates.size());  // as in its log
   schedule_ack(from, ClockTree::needs_push_acks(context_.place));
   if (!table_.options.staleness.strict || push->head.resent != 0) return apply(*push);
   held_back_.push_back(std::move(*push));

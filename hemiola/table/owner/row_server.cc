@@ -5,6 +5,12 @@
 #include "hemiola/core/finite.h"
 
 namespace hemiola::table {
+namespace {
+
+// In bytes. Timing a round (cache/backlog_detector.h) costs a message, which a few packets dwarf.
+constexpr size_t kSmallestTimedRound = 4096;
+
+}  // namespace
 
 RowServer::RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
                      const std::vector<uint64_t>& applied, std::vector<RecentPulls>& pulls)
@@ -238,6 +244,11 @@ void RowServer::send_round(NodeId to) {
   outgoing_.clear();
   for (const Directory::EntryId id : directory_.take_stale(to)) {
     outgoing_.push_back({directory_[id].key, directory_[id].row.values});
+  }
+  const size_t bytes = outgoing_.size() * table_.format.form_of_copy(false).bytes();
+  if (table_.policy.may_suspend_subscriptions() && bytes >= kSmallestTimedRound) {
+    context_.frames.open(to, Section::round_begins, table_.id);
+    context_.frames.send(to);
   }
   send_rows(to, CopyMode::refresh, outgoing_);
   context_.frames.open(to, Section::round, table_.id).put(complete_);
