@@ -8,6 +8,8 @@ It trains the model of examples/pytorch/clicks.py. The cases are:
   speeds  Three nodes with CPU quotas of 1 : 2 : 4 take steps of 14 micro-batches. The reference is
           the sum of their speeds, when each trains alone at the same time.
   dlrm    The same with the dense layers of MLPerf's DLRM, beside which the rows cost little.
+  bag     One process trains an EmbeddingBag of a million rows on skewed ids, against PyTorch's
+          sparse one with AdaGrad.
   large   A table of 2 GB trains alone, while its checkpoints are timed. It then trains on five
           machines that may use less than that, of which one is lost and replaced, and is resumed
           on three nodes. This takes 9 GB of memory and 15 GB of disk space.
@@ -28,6 +30,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
+from timeit import timeit
 
 import hemiola.torch
 import numpy as np
@@ -118,7 +121,37 @@ def compare_speeds(job: str, folder: Path) -> bool:
     summed = steps_per_second(job, [folder / f"{job}-{share}" for share in SHARES])
     together = steps_per_second(job, [folder / job])
     print(f"steps per second: {summed:.3f} in three jobs, {together:.3f} in one")
-    return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", ">=0.85")
+    # In the example the rows are a third of the work, and two copies update each of them.
+    budget = ">=0.65" if job == "speeds" else ">=0.85"
+    return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", budget)
+
+
+def compare_with_pytorch(folder: Path, rows: int = 1_000_000, dim: int = 32) -> bool:
+    torch.set_num_threads(1)
+    random = np.random.default_rng(0)
+    ids = torch.from_numpy(random.permutation(rows)[random.zipf(1.1, (300, 1024, 20)) % rows])
+    theirs = torch.nn.EmbeddingBag(rows, dim, mode="sum", sparse=True)
+    optimizer = torch.optim.Adagrad(theirs.parameters(), 0.05)
+    ours = hemiola.torch.EmbeddingBag("bag", dim, "sum", hemiola.Adagrad(0.05), rows=rows)
+
+    def pytorch_epoch() -> None:
+        for batch in ids:
+            theirs(batch).square().mean().backward()
+            optimizer.step()
+            optimizer.zero_grad()
+
+    def hemiola_epoch() -> None:
+        for step in run.loader(range(len(ids)), 1, 1, collate_fn=lambda numbers: ids[numbers[0]]):
+            for batch in step:
+                ours(batch).square().mean().backward()
+
+    with hemiola.torch.join(ours, folder=str(folder / "bag"), quiet=True,
+                            settings=["checkpoint.every=none"]) as run:
+        times = [[timeit(epoch, number=1) for epoch in (pytorch_epoch, hemiola_epoch)]
+                 for _ in range(4)]
+    pytorch, exact = np.median(times[1:], axis=0) / len(ids)
+    print(f"a step takes {1e3 * pytorch:.2f} ms in PyTorch, and {1e3 * exact:.2f} ms here")
+    return result("exact_embeddings_bag_speedup", pytorch / exact, "ratio", ">=2")
 
 
 def hash_of_model(run: Path) -> tuple[str, float]:
@@ -174,7 +207,8 @@ def outgrow_a_machine(folder: Path) -> bool:
 
 
 def main() -> int:
-    cases = {job: partial(compare_speeds, job) for job in JOBS} | {"large": outgrow_a_machine}
+    cases = {job: partial(compare_speeds, job) for job in JOBS}
+    cases |= {"bag": compare_with_pytorch, "large": outgrow_a_machine}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("cases", nargs="*", metavar="CASE", help=" or ".join(cases))
     parser.add_argument("--job", nargs=2, help="run as one process of a job")

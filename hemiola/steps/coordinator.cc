@@ -122,12 +122,19 @@ void Coordinator::resume(Instant now, Outbox& out) {
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
   }
+  resume_planning(out);
+  if (rows_) rows_->on_speeds(micro_batch_seconds(), now, true);
   if (auto failure = rows_ ? rows_->resume(now, out) : std::nullopt)
     return fail(std::move(*failure), out);
-  resume_planning(out);
   statuses_.clear();
   cluster_.defer_departures(!barrier_.all_have_model());
   send_to_all(Kind::open_step, encode(open_), out);
+}
+
+std::vector<double> Coordinator::micro_batch_seconds() const {
+  std::vector<double> times;
+  for (NodeId n{0}; n.value < nodes_; ++n.value) times.push_back(scheduler_.speed_of(n).settled());
+  return times;
 }
 
 void Coordinator::resume_planning(Outbox& out) {
@@ -359,6 +366,7 @@ void Coordinator::on_row_result(NodeId node, const RowResult& result, Outbox& ou
 
 void Coordinator::commit(Instant now, Outbox& out) {
   report_step(scheduler_, true, now);
+  if (rows_) rows_->on_speeds(micro_batch_seconds(), now, false);
   if (rows_) rows_->commit(now, out);
   for (size_t tensor = 0; tensor < open_.ranges.size(); ++tensor) {
     open_.ranges[tensor] = open_.ranges[tensor].after(outcome_->largest[tensor]);

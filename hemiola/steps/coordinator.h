@@ -52,6 +52,7 @@ class Coordinator {
   // Continues the training from the statuses of all nodes.
   void resume(Instant now, Outbox& out);
   void resume_planning(Outbox& out);
+  std::vector<double> micro_batch_seconds() const;  // by node; 0 if unknown
   void on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out);
   void on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out);
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);

@@ -50,6 +50,26 @@ TEST(RowFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
   EXPECT_GT(tally.joins, all_seeds.size() / 4);
 }
 
+TEST(RowFaults, The_bits_stay_the_same_while_the_shares_move_to_the_faster_machines) {
+  const Training longer{.epochs = 30, .has_tables = true};
+  const Observations expected = train_alone(longer);
+  const Seeds all_seeds = seeds(4, 100);
+  size_t jobs_with_moves = 0;
+  for (const uint64_t seed : all_seeds) {
+    bool has_moved = false;
+    Hardware hardware{.machines = {1, 2, 3, 4, 5, 6}, .first_nodes = 4, .has_crashes = false};
+    hardware.on_log = [&](Instant, std::string_view line) {
+      has_moved = has_moved || line.starts_with("the rows are spread");
+    };
+    Tally tally;
+    ASSERT_EQ(FaultyJob(seed, Sabotage::none, false, longer, hardware).run(expected, tally), "")
+        << replay(seed);
+    ASSERT_EQ(tally.finished, 1u) << replay(seed);
+    jobs_with_moves += has_moved;
+  }
+  EXPECT_GE(jobs_with_moves, all_seeds.size() / 2);
+}
+
 Instant at(double time) { return Instant{} + seconds(time); }
 
 // Returns what is wrong with a job that must finish.

@@ -1,6 +1,7 @@
 #include "hemiola/steps/rows/placement.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <set>
 #include <utility>
@@ -9,10 +10,34 @@ namespace hemiola::steps {
 namespace {
 
 // Shares of a node's room. It takes a partition's only copy as long as that fits at all.
-constexpr double kTakesCopiesUpTo = 0.85, kDropsCopiesFrom = 0.95;
+constexpr double kFollowsSpeedUpTo = 0.5, kTakesCopiesUpTo = 0.85, kDropsCopiesFrom = 0.95;
 
 bool stays(const HolderFleet& fleet, uint32_t node) {
   return node != kNobody && !fleet.nodes[node].is_leaving;
+}
+
+// Divides all copies in proportion to the weights, except that no node gets more than its `most`
+// and no domain a partition twice. If that is too little for all copies, each gets what it may.
+std::vector<double> shares(const HolderFleet& fleet, const std::vector<double>& weights,
+                           const std::vector<double>& most) {
+  std::vector<double> result(weights.size());
+  const auto divide = [&](double per_weight) {
+    std::map<uint64_t, double> of_domain;
+    for (size_t n = 0; n < result.size(); ++n)
+      of_domain[fleet.nodes[n].domain] += result[n] = std::min(per_weight * weights[n], most[n]);
+    double sum = 0;
+    for (size_t n = 0; n < result.size(); ++n)
+      sum += result[n] /= std::max(of_domain[fleet.nodes[n].domain] / kPartitions, 1.0);
+    return sum;
+  };
+  const double wanted = fleet.possible_copies() * (kPartitions - 0.01);
+  double low = -64, high = 64;  // exponents, because the weights may have any unit
+  while (high - low > 1e-4) {
+    const double middle = (low + high) / 2;
+    (divide(std::exp2(middle)) < wanted ? low : high) = middle;
+  }
+  divide(std::exp2(high));
+  return result;
 }
 
 class MovePlanner {
@@ -50,26 +75,19 @@ class MovePlanner {
            std::max(fleet_.partition_bytes, 1.0);
   }
 
-  // A domain holds a partition only once, however much memory it has.
   void set_quotas() {
-    std::map<uint64_t, double> memory;
-    double total = 0;
+    std::vector<double> memory, speeds, most(nodes_.size(), kPartitions);
     for (const HolderFleet::Node& node : fleet_.nodes) {
-      if (node.is_leaving) continue;
-      memory[node.domain] += static_cast<double>(node.memory.limit);
-      total += static_cast<double>(node.memory.limit);
+      memory.push_back(node.is_leaving ? 0 : static_cast<double>(node.memory.limit));
+      speeds.push_back(node.is_leaving ? 0 : node.speed);
     }
-    double largest = 0;
-    for (const auto& [domain, bytes] : memory) largest = std::max(largest, bytes);
-    const uint32_t copies = fleet_.possible_copies();
+    const std::vector<double> by_memory = shares(fleet_, memory, most);
     for (uint32_t n = 0; n < nodes_.size(); ++n) {
-      if (!stays(fleet_, n)) continue;
-      const double for_one_copy = copies * largest <= total         ? total / copies
-                                  : memory[domain_of(n)] == largest ? largest
-                                                                    : total - largest;
-      const double share = static_cast<double>(fleet_.nodes[n].memory.limit) / for_one_copy;
-      nodes_[n].quota = std::min(kPartitions * share, kTakesCopiesUpTo * capacity_of(n));
+      most[n] = std::min(std::max(by_memory[n], kFollowsSpeedUpTo * capacity_of(n)),
+                         kTakesCopiesUpTo * capacity_of(n));
     }
+    const std::vector<double> by_speed = shares(fleet_, speeds, most);
+    for (uint32_t n = 0; n < nodes_.size(); ++n) nodes_[n].quota = by_speed[n];
   }
 
   // The first is the holder that the partition should rather keep.

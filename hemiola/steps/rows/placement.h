@@ -3,7 +3,8 @@
 // 1. Each partition has a holder that is not leaving.
 // 2. It has a second one in another failure domain, if the job wants two copies and memory allows.
 //    A node that is almost full drops partitions that have another holder.
-// 3. The nodes hold shares in proportion to their memory.
+// 3. The nodes hold shares in proportion to their speeds. Tables may grow, so a node that is half
+//    full holds no more than its share of all memory.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,7 @@ struct HolderFleet {
     uint64_t domain = 0;
     RowMemory memory = {};
     bool is_leaving = false;
+    double speed = 1;
   };
 
   std::vector<Node> nodes;

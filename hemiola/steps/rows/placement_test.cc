@@ -23,15 +23,26 @@ double load_of(uint32_t node, const std::vector<Holders>& holders) {
       holders, [&](const Holders& pair) { return pair[0] == node || pair[1] == node; }));
 }
 
-TEST(RowPlacement, Shares_follow_the_memory_but_no_machine_holds_a_partition_twice) {
-  const auto even =
-      settled(fleet_of({{0, 2000}, {1, 4000}, {2, 4000}, {3, 6000}}), RowPlan{}.holders);
-  EXPECT_NEAR(load_of(0, even), 256, 3);
-  EXPECT_NEAR(load_of(3, even), 768, 3);
+TEST(RowPlacement, Shares_follow_the_speeds_but_no_machine_holds_a_partition_twice) {
+  HolderFleet fleet = fleet_of({{0, 3000}, {1, 4000}, {2, 9000}});
+  auto holders = settled(fleet, RowPlan{}.holders);
+  EXPECT_NEAR(load_of(0, holders), 683, 3);
+  fleet.nodes[0].speed = 4, fleet.nodes[1].speed = 2;
+  holders = settled(fleet, holders);
+  EXPECT_NEAR(load_of(0, holders), 1024, 3);
+  EXPECT_NEAR(load_of(2, holders), 341, 3);
   const auto skewed =
-      settled(fleet_of({{0, 9000}, {0, 9000}, {1, 1000}, {2, 3000}}), RowPlan{}.holders);
-  EXPECT_NEAR(load_of(0, skewed), 512, 3);
-  EXPECT_NEAR(load_of(2, skewed), 256, 3);
+      settled(fleet_of({{0, 9000}, {0, 9000}, {0, 9000}, {1, 9000}, {2, 9000}}), RowPlan{}.holders);
+  EXPECT_NEAR(load_of(0, skewed), 341, 3);
+  EXPECT_NEAR(load_of(3, skewed), 512, 3);
+}
+
+TEST(RowPlacement, A_fast_node_exceeds_its_share_of_the_memory_only_until_it_is_half_full) {
+  for (const auto& [others, expected] : {std::pair{4000u, 300}, {1000u, 341}}) {
+    HolderFleet fleet = fleet_of({{0, 600}, {1, others}, {2, others}, {3, others}});
+    fleet.nodes[0].speed = 10;
+    EXPECT_NEAR(load_of(0, settled(fleet, RowPlan{}.holders)), expected, 3);
+  }
 }
 
 TEST(RowPlacement, Second_copies_give_way_when_memory_is_short) {
@@ -56,6 +67,7 @@ TEST(RowPlacement, After_any_change_bounded_rounds_restore_the_copies_and_never_
       } else {
         const uint64_t memory = 2000 + random.below(8000);
         fleet.nodes.push_back({random.below(3), {.room = memory, .limit = memory}});
+        fleet.nodes.back().speed = random.uniform(0.2, 2);
       }
       if (change == 0) plan.holders = settled(fleet, plan.holders);
       for (int round = 0; !(plan.moves = plan_moves(fleet, plan.holders, 100)).empty(); ++round) {

@@ -21,6 +21,7 @@ constexpr Duration kReviewInterval = seconds(1);
 RowPlanner::RowPlanner(const Options& options, std::span<const Member> members)
     : shortest_round_(options.tuning.shortest_round),
       fleet_{.copies = options.copies},
+      speeds_(members.size()),
       has_origin_(members.size()),
       round_bytes_(static_cast<double>(options.tuning.first_round_bytes)) {
   for (const uint64_t domain : failure_domains(members)) fleet_.nodes.push_back({domain});
@@ -66,6 +67,12 @@ std::optional<StepsFailed> RowPlanner::resume(Instant now, Outbox& out) {
   }
   send_plan(out);
   return std::nullopt;
+}
+
+void RowPlanner::on_speeds(std::span<const double> micro_batch_seconds, Instant now,
+                           bool have_lasted) {
+  if (!speeds_.update(micro_batch_seconds, now, have_lasted)) return;
+  for (size_t n = 0; n < fleet_.nodes.size(); ++n) fleet_.nodes[n].speed = speeds_.of(n);
 }
 
 std::optional<NodeId> RowPlanner::on_result(NodeId node, const RowResult& result) {

@@ -14,6 +14,7 @@
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/rows/placement.h"
+#include "hemiola/steps/rows/speed_weights.h"
 
 namespace hemiola::steps {
 
@@ -26,6 +27,8 @@ class RowPlanner {
   void on_status(NodeId node, const RowStatus& status, uint64_t steps_behind);
   std::optional<StepsFailed> resume(Instant now, Outbox& out);
 
+  // Call this before resume() and each commit(); see SpeedWeights::update().
+  void on_speeds(std::span<const double> micro_batch_seconds, Instant now, bool have_lasted);
   // Returns a node whose copy of some rows differs from this one's, if there is any.
   std::optional<NodeId> on_result(NodeId node, const RowResult& result);
   void on_copies_received(Instant now) { round_ended_ = now; }
@@ -46,6 +49,7 @@ class RowPlanner {
 
   const Duration shortest_round_;
   HolderFleet fleet_;
+  SpeedWeights speeds_;
   RowPlan plan_;
   std::vector<bool> has_origin_;  // by node
   uint64_t origin_bytes_ = 0;
