@@ -115,6 +115,32 @@ def test_100_steps_match_pytorch(join, ours, theirs, mode, is_weighted, micro_ba
         assert (parameter - reference.get_parameter(name)).abs().max() < 1e-5
 
 
+@pytest.mark.parametrize("rows, padding", [(None, 0), (8, -8)])
+@pytest.mark.parametrize("mode", [None, "sum", "mean", "weighted"])
+def test_padding_is_neither_stored_nor_trained_as_in_pytorch(join, mode, rows, padding):
+    ids = torch.randint(8, (12, 5)) * (torch.rand(12, 5) < 0.6)
+    ids[3], ids[8:] = 0, 0
+    bag = {"mode": "mean" if mode == "mean" else "sum"} if mode else {}
+    ours = (EmbeddingBag if mode else Embedding)(
+        "e", 3, optimizer=hemiola.SGD(lr=1), init=hemiola.normal(1), rows=rows, padding_idx=padding,
+        **bag)
+    run = join(ours)
+    initial = torch.from_numpy(ours.table.lookup(range(8))) * (torch.arange(8) > 0)[:, None]
+    theirs = (nn.EmbeddingBag if mode else nn.Embedding).from_pretrained(
+        initial, freeze=False, padding_idx=0, **bag)
+    optimizer = torch.optim.SGD(theirs.parameters(), 1)
+    for step in run.loader(TensorDataset(ids, torch.rand(12, 5)), 4, shuffle=False):
+        for batch, weights in step:
+            given = {"per_sample_weights": weights} if mode == "weighted" else {}
+            found, expected = ours(batch, **given), theirs(batch, **given)
+            torch.testing.assert_close(found, expected)
+            found.sin().mean().backward()
+            expected.sin().mean().backward()
+        optimizer.step()
+        optimizer.zero_grad()
+    assert rows or run.count_rows(ours.table) == len(ids.unique()) - 1
+
+
 def test_modules_that_share_a_table_take_one_step_and_need_no_dense_optimizer(join):
     shared = dict(optimizer=hemiola.Adagrad(lr=0.1), init=hemiola.normal(1))
     model = nn.ModuleList([Embedding("t", 3, **shared), EmbeddingBag("t", 3, "mean", **shared)])

@@ -11,7 +11,26 @@ import itertools
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+import numpy as np
 import torch
+
+from ..._base.arrays import as_ids
+
+
+class Ids(NamedTuple):
+    """The ids of a look-up. Those that equal `padding` are neither read nor trained."""
+
+    tensor: torch.Tensor
+    padding: int | None = None
+
+    def flat(self) -> np.ndarray:
+        """Returns those that count as int64. It is a copy, as the program may change its tensor."""
+        ids = as_ids(self.tensor.numpy().flatten(), "the ids")
+        return ids if self.padding is None else ids[ids != self.padding]
+
+    def mask(self) -> torch.Tensor:
+        """Returns a flat tensor that says which ids count."""
+        return torch.from_numpy(Ids(self.tensor).flat() != self.padding)
 
 
 class Columns(NamedTuple):

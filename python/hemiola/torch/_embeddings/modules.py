@@ -10,12 +10,13 @@ from typing import Any, Protocol
 
 import torch
 
-from ..._base.arrays import whole_number
+from ..._base.arrays import as_ids, whole_number
 from ..._core import Error
 from ..._runtime.declarations import Adagrad, RowOptimizer, normal
 from ..._runtime.run import Run
 from ..._runtime.table import Table
 from .bags import SumOfBags
+from .batch_ids import Ids
 
 _ID_TYPES = (torch.int64, torch.uint64, torch.int32)
 
@@ -27,10 +28,10 @@ class Use(enum.Enum):
 
 
 class RowSource(Protocol):
-    def rows(self, name: str, ids: torch.Tensor, use: Use) -> torch.Tensor:
-        """A matrix with a row for each id."""
+    def rows(self, name: str, ids: Ids, use: Use) -> torch.Tensor:
+        """A matrix with a row for each id that is no padding."""
 
-    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor, use: Use) -> torch.Tensor:
+    def sums(self, name: str, ids: Ids, lengths: torch.Tensor, use: Use) -> torch.Tensor:
         """Like rows(), but returns each bag's sum. Bag i has the next lengths[i] of the ids."""
 
     def table(self, name: str) -> Table:
@@ -48,11 +49,20 @@ def _is_tensor(value: Any, dtypes: tuple[torch.dtype, ...]) -> bool:
             and value.layout == torch.strided and not value.is_nested)
 
 
+def _padding_id(name: str, index: Any, rows: int | None) -> int | None:
+    """As in PyTorch, a negative index counts from the end, if the table has one."""
+    if index is None:
+        return None
+    least, most = (-rows, rows - 1) if rows else (-2**63, 2**64 - 1)
+    index = whole_number(index, f"`padding_idx` of `{name}`", least, most)
+    return index % rows if rows else int(as_ids([index], "padding_idx")[0])
+
+
 class TableModule(torch.nn.Module):
     """The base class of Embedding and EmbeddingBag."""
 
     def __init__(self, name: str, dim: int, optimizer: RowOptimizer, init: Any,
-                 options: dict[str, Any]) -> None:
+                 padding_idx: int | None, options: dict[str, Any]) -> None:
         super().__init__()
         if not isinstance(name, str):
             raise Error(f"the first argument of {type(self).__name__} is the name of its table, "
@@ -66,6 +76,7 @@ class TableModule(torch.nn.Module):
         self.name = name
         self.dim = whole_number(dim, f"`dim` of `{name}`", 1)
         self.declaration = {"dim": self.dim, "optimizer": optimizer, "init": init, **options}
+        self.padding_idx = _padding_id(name, padding_idx, options.get("rows"))
         self.source: RowSource | None = None
         self._is_frozen = False
         self._device = torch.device("cpu")  # of the output; the rows stay in host memory
@@ -104,18 +115,18 @@ class TableModule(torch.nn.Module):
                         "its model to hemiola.torch.join() or hemiola.torch.load_model()")
         return self.source
 
-    def _host_ids(self, ids: Any) -> torch.Tensor:
+    def _host_ids(self, ids: Any) -> Ids:
         if not _is_tensor(ids, _ID_TYPES):
             raise Error(f"the ids for `{self.name}` are {_describe(ids)}, but must be a tensor of "
                         "int64, uint64 or int32; hemiola.hash_ids() converts strings")
-        return ids.cpu()
+        return Ids(ids.cpu(), self.padding_idx)
 
     def _use(self) -> Use:
         if self._is_frozen or not torch.is_grad_enabled():
             return Use.READ
         return Use.TRAIN if self.training else Use.EVALUATE
 
-    def _rows(self, ids: torch.Tensor) -> torch.Tensor:
+    def _rows(self, ids: Ids) -> torch.Tensor:
         return self._connected_source().rows(self.name, ids, self._use())
 
 
@@ -128,16 +139,23 @@ class Embedding(TableModule):
         optimizer: the optimizer of the rows, which runs on the node that owns a row. The model's
             optimizer never sees the rows.
         init: the initial values of a row.
+        padding_idx: an id that is never stored or trained. It reads as zeros, and is left out of
+            a bag.
         **options: further arguments of Run.table(), such as `rows`.
     """
 
     def __init__(self, name: str, dim: int, optimizer: RowOptimizer = Adagrad(lr=0.05),
-                 init: Any = normal(0.01), **options: Any) -> None:
-        super().__init__(name, dim, optimizer, init, options)
+                 init: Any = normal(0.01), *, padding_idx: int | None = None,
+                 **options: Any) -> None:
+        super().__init__(name, dim, optimizer, init, padding_idx, options)
 
     def forward(self, input: torch.Tensor) -> torch.Tensor:
         """Returns the rows of ids of any shape, in a tensor of the shape (*input.shape, dim)."""
-        rows = self._rows(self._host_ids(input)).view(*input.shape, self.dim)
+        ids = self._host_ids(input)
+        rows = self._rows(ids)
+        if self.padding_idx is not None:
+            rows = rows.new_zeros(input.numel(), self.dim).index_put((ids.mask(),), rows)
+        rows = rows.view(*input.shape, self.dim)
         # The copy lets the caller change the result in place, which autograd forbids for a leaf.
         return rows.to(self._device, copy=rows.requires_grad)
 
@@ -150,8 +168,8 @@ class EmbeddingBag(TableModule):
 
     def __init__(self, name: str, dim: int, mode: str = "mean",
                  optimizer: RowOptimizer = Adagrad(lr=0.05), init: Any = normal(0.01),
-                 **options: Any) -> None:
-        super().__init__(name, dim, optimizer, init, options)
+                 *, padding_idx: int | None = None, **options: Any) -> None:
+        super().__init__(name, dim, optimizer, init, padding_idx, options)
         if mode not in ("sum", "mean"):
             raise Error(f"the mode of `{name}` is {mode!r}, but must be 'sum' or 'mean'")
         self.mode = mode
@@ -168,13 +186,18 @@ class EmbeddingBag(TableModule):
             offsets: for a vector, the index at which each bag starts.
             per_sample_weights: in the mode "sum", a factor for each id.
         """
-        input = self._host_ids(input)
-        lengths = self._lengths_of_bags(input, offsets)
-        self._check_weights(input, per_sample_weights)
-        if per_sample_weights is not None:
-            weighted = self._rows(input) * per_sample_weights.cpu().reshape(-1, 1)
-            return SumOfBags.apply(weighted, lengths).to(self._device)
-        sums = self._connected_source().sums(self.name, input, lengths, self._use())
+        ids = self._host_ids(input)
+        lengths = self._lengths_of_bags(ids.tensor, offsets)
+        self._check_weights(ids.tensor, per_sample_weights)
+        weights = None if per_sample_weights is None else per_sample_weights.cpu().reshape(-1, 1)
+        if self.padding_idx is not None:
+            mask = ids.mask()
+            lengths = torch.arange(len(lengths)).repeat_interleave(lengths)[mask].bincount(
+                minlength=len(lengths))
+            weights = None if weights is None else weights[mask]
+        if weights is not None:
+            return SumOfBags.apply(self._rows(ids) * weights, lengths).to(self._device)
+        sums = self._connected_source().sums(self.name, ids, lengths, self._use())
         if self.mode == "sum":
             return sums.to(self._device, copy=True)
         return (sums / lengths.clamp(min=1).unsqueeze(1)).to(self._device)

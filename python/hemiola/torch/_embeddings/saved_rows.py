@@ -11,8 +11,8 @@ from ..._core import Error
 from ..._runtime.table import Table, init_fields
 from ..._saved.run_folder import RunFolder
 from .bags import SumOfBags
+from .batch_ids import Ids
 from .modules import Use
-from .tables import flat_ids
 
 
 class SavedRows:
@@ -37,8 +37,8 @@ class SavedRows:
         raise Error(f"`{name}` belongs to a saved model and not to a job; open it with "
                     "hemiola.load(...).table()")
 
-    def rows(self, name: str, ids: torch.Tensor, use: Use) -> torch.Tensor:
-        table, flat = self._tables[name], flat_ids(ids)
+    def rows(self, name: str, ids: Ids, use: Use) -> torch.Tensor:
+        table, flat = self._tables[name], ids.flat()
         if table.rows:
             return torch.from_numpy(table.pull(flat))
         rows = table.pull(flat, default=np.nan)  # NaN marks the rows that are not stored
@@ -49,6 +49,5 @@ class SavedRows:
         rows[is_missing] = initial
         return torch.from_numpy(rows)
 
-    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
-             use: Use) -> torch.Tensor:
+    def sums(self, name: str, ids: Ids, lengths: torch.Tensor, use: Use) -> torch.Tensor:
         return SumOfBags.apply(self.rows(name, ids, use), lengths)

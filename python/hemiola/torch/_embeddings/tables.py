@@ -12,18 +12,12 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from ..._base.arrays import as_ids
 from ..._core import Error, Pulled
 from ..._runtime.run import Run
 from ..._runtime.table import Table, pull_buffers
 from .bags import SumOfBags
-from .batch_ids import BatchIds, IdPlace
+from .batch_ids import BatchIds, IdPlace, Ids
 from .modules import Use
-
-
-def flat_ids(ids: torch.Tensor) -> np.ndarray:
-    """Returns the ids as a vector of int64. It is a copy, as the program may change its tensor."""
-    return as_ids(ids.numpy().flatten(), "the ids")
 
 
 def _concatenated(arrays: Sequence[np.ndarray]) -> np.ndarray:
@@ -53,6 +47,14 @@ class _TableCalls:
         return {self.tables[name]: value for name, value in by_name.items()}
 
 
+class _Site(NamedTuple):
+    """A look-up that later micro-batches will probably repeat."""
+
+    name: str
+    place: IdPlace | None
+    padding: int | None
+
+
 class _PulledRows(NamedTuple):
     ids: np.ndarray
     buffer: Pulled
@@ -75,8 +77,8 @@ class JobTables:
         self._batch: BatchIds | None = None  # None outside a micro-batch
         # The table and the place of each look-up in the last micro-batch whose ids were a view of
         # that micro-batch. The dict serves as an ordered set.
-        self._places: dict[tuple[str, IdPlace], None] = {}
-        self._pulled: dict[tuple[str, IdPlace | None], _PulledRows] = {}  # before the forward pass
+        self._places: dict[_Site, None] = {}
+        self._pulled: dict[_Site, _PulledRows] = {}  # before the forward pass
         self._look_ups: list[_LookUp] = []  # of the current micro-batch
         self._weighted: list[tuple[_LookUp, float]] = []  # of the step's earlier micro-batches
         self._gradients: dict[str, np.ndarray] = {}  # by table; scratch memory that push() reuses
@@ -88,9 +90,9 @@ class JobTables:
     def table(self, name: str) -> Table:
         return self._calls.tables[name]
 
-    def rows(self, name: str, ids: torch.Tensor, use: Use) -> torch.Tensor:
+    def rows(self, name: str, ids: Ids, use: Use) -> torch.Tensor:
         if use is not Use.TRAIN or self._batch is None:
-            flat = flat_ids(ids)
+            flat = ids.flat()
             rows = torch.from_numpy(self._calls.look_up(name, flat))
             if use is Use.EVALUATE and self._batch is not None:
                 self._look_ups.append(_LookUp(name, flat, rows.requires_grad_()))
@@ -105,7 +107,7 @@ class JobTables:
         self._look_ups.append(_LookUp(name, flat, torch.from_numpy(rows).requires_grad_()))
         return self._look_ups[-1].leaf
 
-    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor, use: Use) -> torch.Tensor:
+    def sums(self, name: str, ids: Ids, lengths: torch.Tensor, use: Use) -> torch.Tensor:
         if use is not Use.TRAIN or self._batch is None:
             return SumOfBags.apply(self.rows(name, ids, use), lengths)
         flat, buffer, first = self._pulled_rows(name, ids)
@@ -123,21 +125,21 @@ class JobTables:
         """Requests the rows that these micro-batches will probably need, `steps` steps from now."""
         ids = collections.defaultdict(list)
         for batch in micro_batches:
-            for (name, _), predicted in self._predict(BatchIds(batch)).items():
-                ids[name].append(predicted)
+            for site, predicted in self._predict(BatchIds(batch)).items():
+                ids[site.name].append(predicted)
         self._calls.prefetch({name: _concatenated(parts) for name, parts in ids.items()}, steps)
 
     def begin_micro_batch(self, batch: Any) -> None:
         """Pulls, in a single call, all rows that the micro-batch will probably need."""
         self._batch = BatchIds(batch)
         predicted, ids = self._predict(self._batch), collections.defaultdict(list)
-        for (name, _), look_up_ids in predicted.items():
-            ids[name].append(look_up_ids)
+        for site, look_up_ids in predicted.items():
+            ids[site.name].append(look_up_ids)
         buffers = self._calls.pull({name: _concatenated(parts) for name, parts in ids.items()})
         next_row = dict.fromkeys(ids, 0)
-        for (name, place), look_up_ids in predicted.items():
-            self._pulled[name, place] = _PulledRows(look_up_ids, buffers[name], next_row[name])
-            next_row[name] += len(look_up_ids)
+        for site, look_up_ids in predicted.items():
+            self._pulled[site] = _PulledRows(look_up_ids, buffers[site.name], next_row[site.name])
+            next_row[site.name] += len(look_up_ids)
         self._places = {}
 
     def end_micro_batch(self, weight: float) -> None:
@@ -163,13 +165,13 @@ class JobTables:
         self.end_micro_batch(0)
         self._weighted = []
 
-    def _pulled_rows(self, name: str, ids: torch.Tensor) -> _PulledRows:
+    def _pulled_rows(self, name: str, ids: Ids) -> _PulledRows:
         """Returns the rows of the ids. It pulls them unless begin_micro_batch() already has."""
         assert self._batch is not None
-        flat, place = flat_ids(ids), self._batch.place_of(ids)
-        if place:
-            self._places[name, place] = None
-        pulled = self._pulled.pop((name, place), None)
+        flat, site = ids.flat(), _Site(name, self._batch.place_of(ids.tensor), ids.padding)
+        if site.place:
+            self._places[site] = None
+        pulled = self._pulled.pop(site, None)
         if pulled is not None and np.array_equal(pulled.ids, flat):
             return pulled
         return _PulledRows(flat, self._calls.pull({name: flat})[name], 0)
@@ -192,9 +194,9 @@ class JobTables:
                 (leaf.grad.detach() * scale).numpy().take(bags, axis=0, out=part, mode="clip")
         return ids, self._gradients[name][:len(ids)]
 
-    def _predict(self, batch: BatchIds) -> dict[tuple[str, IdPlace], np.ndarray]:
-        return {(name, place): flat_ids(ids) for name, place in self._places
-                if (ids := batch.at(place)) is not None}
+    def _predict(self, batch: BatchIds) -> dict[_Site, np.ndarray]:
+        return {site: Ids(ids, site.padding).flat() for site in self._places
+                if site.place and (ids := batch.at(site.place)) is not None}
 
 
 def _refuse_backward(name: str) -> None:
