@@ -53,7 +53,7 @@ Parallelism parallelism_of(const Job& job) {
       .scales = job.train.scaling};
 }
 
-void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
+void complete(Settings& settings, Model& model, Job& job, Avoided avoided) {
   const Setting &kind = *settings.find("data.kind").setting,
                 &generator = *settings.find("data.generator").setting;
   const bool generated = job.data.kind == DataOptions::Kind::synthetic;
@@ -70,10 +70,10 @@ void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
   job.engine.complete({.name = "model.kind = \"" + job.model_name + "\"",
                        .can_average = model.can_average(),
                        .is_dense = model.is_dense(),
-                       .has_partitions = model.rotates(),
+                       .has_partitions = model.rotates() && avoided != Avoided::rotation,
                        .gains_from_intents = model.gains_from_intents(),
                        .needs_exact_sums = model.is_exact(),
-                       .replicas_fit = replicas_fit});
+                       .replicas_fit = avoided != Avoided::replicas});
   model.check(parallelism_of(job));
   if (job.train.epochs == 0) job.train.epochs = model.default_epochs();
   // Some models plan ahead, as the lasso does with its penalty, so they must know this number.
@@ -154,7 +154,7 @@ Settings settings_of(Job& job, Model& model) {
   return s;
 }
 
-Job make_job(const JobText& text, bool replicas_fit) {
+Job make_job(const JobText& text, Avoided avoided) {
   const WrittenSettings written(text.entries());
   Job job;
   // Read the model and the kind of data first, because they decide which other settings exist.
@@ -179,7 +179,7 @@ Job make_job(const JobText& text, bool replicas_fit) {
         "job.name = \"" + job.engine.name() +
         "\" does not name a folder in runs/; use another name, or choose a folder with --out");
   }
-  complete(settings, *model, job, replicas_fit);
+  complete(settings, *model, job, avoided);
   refuse_unused(written, settings, job);
   job.engine.record_values(settings);
   job.effective_settings = effective_settings_text(settings, [](const Setting&) { return true; });
@@ -188,11 +188,11 @@ Job make_job(const JobText& text, bool replicas_fit) {
   return job;
 }
 
-Job without_replicas(const Job& job) {
+Job without(Avoided avoided, const Job& job) {
   JobText text;
   for (const NamedSetting& s : job.engine.named()) text.add({s.key, s.text, false, s.where, ""});
   Job result = job;
-  result.engine = make_job(text, /*replicas_fit=*/false).engine;
+  result.engine = make_job(text, avoided).engine;
   return result;
 }
 

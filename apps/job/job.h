@@ -43,11 +43,13 @@ struct Job {
   std::string non_default_settings;
 };
 
+// What the data have shown that the default scheme must do without.
+enum class Avoided : uint8_t { nothing, replicas, rotation };
+
 // Throws Error for an unknown key, an impossible value, or settings that contradict each other.
-// `replicas_fit` says whether a node has the memory for replicas.
-Job make_job(const JobText& text, bool replicas_fit = true);
-// Returns `job` as make_job() would have built it with `replicas_fit` false.
-Job without_replicas(const Job& job);
+Job make_job(const JobText& text, Avoided avoided = Avoided::nothing);
+// Returns `job` as make_job() would have built it with `avoided`.
+Job without(Avoided avoided, const Job& job);
 
 // The settings that decide which data are read and how, as lines "key = value".
 std::string data_settings(const Job& job);

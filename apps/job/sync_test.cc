@@ -31,7 +31,7 @@ TEST(JobSync, Embeddings_follow_intents_by_default_under_essp) {
   };
   const auto placement = [](const Job& of) { return of.engine.text("sync.placement"); };
   for (const char* kind : {"kge", "word2vec"}) {
-    EXPECT_EQ(placement(without_replicas(job(kind, "job.seed=1"))), "intent");
+    EXPECT_EQ(placement(without(Avoided::replicas, job(kind, "job.seed=1"))), "intent");
     EXPECT_EQ(placement(job(kind, "sync.scheme=essp(1)")), "intent");
     for (const char* more : {"sync.scheme=async", "sync.scheme=ssp(3)", "sync.placement=static",
                              "sync.tables.a=bsp strict", "sync.placements.a=replicate"}) {

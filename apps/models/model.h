@@ -83,6 +83,8 @@ struct LoadedTask {
   // The settings that were left on "auto", with the values that load() has chosen. They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
+  // Empty unless the scheme is `rotate` and would learn badly from these data.
+  std::string why_not_rotate = {};
 
   std::map<std::string, double> all_facts() const;
   bool holds_out() const { return evaluated_on != kTrainingDataText; }

@@ -34,8 +34,8 @@ std::string scheme_and_scaling_text(const Job& job, const Task& task, const Trai
                     : engine.averages() ? "nodes average their models periodically"
                                         : "nodes share rows in tables";
   const std::string text =
-      fmt::format("{}: {}{}\n{}", engine.scheme(), how, notes.why_sharded, steps);
-  if (!notes.on_one_machine || !notes.why_sharded.empty()) return text;
+      fmt::format("{}: {}{}\n{}", engine.scheme(), how, notes.why_scheme, steps);
+  if (!notes.on_one_machine || !notes.why_scheme.empty()) return text;
   return text + fmt::format(
                     "all nodes are on this machine, so one process would be faster: use --nodes 1 "
                     "--workers {}\n",
@@ -179,27 +179,46 @@ struct NodeData {
     load_job();
     // The model's size is known only after loading. A task is built for one scheme, so it must be
     // loaded again if the scheme changes.
-    if (switch_to_tables(node.memory_bytes)) load_job();
+    if (switch_to_merge(node) || switch_to_tables(node.memory_bytes)) load_job();
     ::malloc_trim(0);  // return the memory that loading has freed to the operating system
     if (remote) remote->finish_loading();
     notes.load_seconds =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
   }
 
+  uint64_t model_bytes() const {
+    uint64_t bytes = 0;
+    for (const TableSpec& table : loaded.task->tables())
+      bytes += uint64_t{table.rows} * table.row_length * sizeof(float);
+    return bytes;
+  }
+
+  // Changes a scheme that the user has left open, if `rotate` does not suit the data and replicas
+  // fit. Otherwise it can only warn.
+  bool switch_to_merge(const Preparation& node) {
+    if (loaded.why_not_rotate.empty()) return false;
+    const bool is_open = job.engine.scheme() == "rotate" && !job.engine.has_named("sync.scheme");
+    if (Job merged = is_open ? without(Avoided::rotation, job) : job;
+        merged.engine.merges() && merged.engine.replica_bytes(model_bytes()) <= node.memory_bytes) {
+      job = std::move(merged);
+      notes.why_scheme = ", because " + loaded.why_not_rotate;
+      return true;
+    }
+    if (node.first_node)
+      node.events->log(Level::warning, loaded.why_not_rotate + "; use fewer, or sync.scheme=merge");
+    return false;
+  }
+
   // Changes the job's scheme if the user has left it open and its replicas need more than `memory`.
   bool switch_to_tables(uint64_t memory) {
-    uint64_t model_bytes = 0;
-    for (const TableSpec& table : loaded.task->tables()) {
-      model_bytes += uint64_t{table.rows} * table.row_length * sizeof(float);
-    }
-    const uint64_t needed = job.engine.replica_bytes(model_bytes);
+    const uint64_t needed = job.engine.replica_bytes(model_bytes());
     if (needed <= memory) return false;
-    Job partitioned = without_replicas(job);
+    Job partitioned = without(Avoided::replicas, job);
     if (partitioned.engine.averages()) return false;
     job = std::move(partitioned);
-    notes.why_sharded =
+    notes.why_scheme =
         fmt::format(", because replicas of the model ({}) would need {} on a node that has {}",
-                    human_bytes(model_bytes), human_bytes(needed), human_bytes(memory));
+                    human_bytes(model_bytes()), human_bytes(needed), human_bytes(memory));
     return true;
   }
 
@@ -275,8 +294,8 @@ Program training_program(const Job& job) {
           .work = [data](Run& run) { train(run, data->job, data->loaded, data->notes); },
           .revise_settings =
               [data] {
-                return data->notes.why_sharded.empty() ? std::nullopt
-                                                       : std::optional(data->job.engine);
+                return data->notes.why_scheme.empty() ? std::nullopt
+                                                      : std::optional(data->job.engine);
               }};
 }
 

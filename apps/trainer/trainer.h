@@ -29,8 +29,7 @@ Config config_for(const Job& job, Config config = {});
 struct TrainerNotes {
   double load_seconds = 0;
   bool on_one_machine = false;  // several nodes, all on one machine
-  // A clause that tells the user why the model is sharded.
-  std::string why_sharded = {};  // empty unless the model was too large for replicas
+  std::string why_scheme = {};  // a clause; empty unless the data have changed the scheme
 };
 
 // Declares the task's tables, describes the job to `run`, and returns the blocks of an epoch. This

@@ -130,6 +130,9 @@ std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& op
   const uint32_t groups = max_groups(data, options);
   auto [users, items] = options.parallelism.rotating_nodes > 1 ? partitions_for(data, options)
                                                                : std::pair(groups, groups);
+  // Without rotation too, a group of users stays with its worker, so each should get equally many.
+  if (const Parallelism& p = options.parallelism; p.rotating_nodes == 1 && !p.averages && !p.merges)
+    users = (users + p.workers - 1) / p.workers * p.workers;
   if (items_stay(data, options)) std::swap(users, items);
   return {std::min(users, data.users), std::min(items, data.items)};
 }

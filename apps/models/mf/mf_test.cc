@@ -200,6 +200,13 @@ TEST(Mf, Every_rating_is_in_one_block_and_blocks_without_a_common_group_share_no
   EXPECT_EQ(got, want);
 }
 
+TEST(Mf, Nodes_that_share_tables_get_equally_many_groups_of_users) {
+  const MfTestData train = planted(1'000, 70, 3, 7);
+  MfOptions options;
+  options.workers = options.parallelism.workers = 8;
+  EXPECT_EQ(groups_for({train.spans(), {}, 70, 3}, options).first % 8, 0u);
+}
+
 TEST(Mf, There_are_enough_groups_for_all_workers_and_never_more_than_rows) {
   const MfTestData train = planted(1'000, 70, 3, 7);
   for (const uint32_t workers : {1U, 2U, 4U, 16U}) {

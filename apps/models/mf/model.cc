@@ -29,6 +29,25 @@ void add_rating_range(const MfBlockGrid& grid, const InheritedState& inherited,
   facts[kHighestRating] = highest;
 }
 
+// If one row has more than a node's share of the ratings, several nodes must update copies of it at
+// once. They all correct the same error, and together overshoot.
+std::string why_not_rotate(const MfData& data, const MfOptions& options) {
+  constexpr size_t kSampleSize = 4096;
+  const uint32_t nodes = options.parallelism.rotating_nodes;
+  if (nodes == 1) return "";
+  const bool users_move = items_stay(data, options);
+  const auto ids = users_move ? data.train.users : data.train.items;
+  const size_t sampled = std::min(ids.size(), kSampleSize);
+  std::map<uint32_t, size_t> counts;
+  size_t most = 0;
+  for (size_t i = 0; i < sampled; ++i)
+    most = std::max(most, ++counts[ids[i * ids.size() / sampled]]);
+  if (most * nodes <= sampled) return "";
+  return fmt::format("one {} has {:.0f} % of the ratings, so {} nodes would overshoot under rotate",
+                     users_move ? "user" : "item",
+                     100.0 * static_cast<double>(most) / static_cast<double>(sampled), nodes);
+}
+
 class MfModel final : public Model {
  public:
   DataForm form() const override { return DataForm::ratings; }
@@ -87,17 +106,19 @@ class MfModel final : public Model {
     auto task = std::make_unique<MfTask>(mf_data, options, std::move(grid), std::move(test));
     const auto on_examples_read = memory_limit(
         shape.cache, [grid = &task->grid()](DataFields& f) { grid->fields(f); }, train.size());
+    std::string why_not = why_not_rotate(mf_data, options);
     // The task has its own reordered copy of the ratings, so these can be freed. An evaluation on
     // the training data uses only their number.
     ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
-    return {ratings,
-            std::move(task),
-            std::move(loaded.description),
-            {row_names(*ratings)},
-            std::move(loaded.evaluated_on),
-            loaded.digest,
-            on_examples_read,
-            std::move(loaded.facts)};
+    return {.data = ratings,
+            .task = std::move(task),
+            .description = std::move(loaded.description),
+            .names = {row_names(*ratings)},
+            .evaluated_on = std::move(loaded.evaluated_on),
+            .digest = loaded.digest,
+            .on_examples_read = on_examples_read,
+            .facts = std::move(loaded.facts),
+            .why_not_rotate = std::move(why_not)};
   }
 
   std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
