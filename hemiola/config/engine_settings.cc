@@ -87,9 +87,11 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
   engine.declare(all);
   engine.apply(given, all);
   SyncOptions& sync = engine.config_->sync;
-  if (!sync.scheme) sync.scheme = parse_scheme(engine.max_nodes() == 1 ? "shared" : "ssp(3)");
+  sync.needs_exact_steps = sync.scheme && sync.scheme->exact;
+  if (!sync.scheme || sync.needs_exact_steps)
+    sync.scheme = parse_scheme(engine.max_nodes() == 1 ? "shared" : "ssp(3)");
   if (!sync.averages() && !sync.scheme->rotate) {
-    if (!given.find("sync.updates")) sync.updates = SyncOptions::Updates::exact;
+    if (!given.find("sync.updates")) sync.updates = SyncOptions::Updates::locked;
     // The program's partitions are not known yet, so they rotate only if the user asks for it.
     if (!sync.placement) sync.placement = parse_placement("static");
   }

@@ -8,12 +8,12 @@
 namespace hemiola {
 namespace {
 
-TEST(EngineSettings, A_program_gets_exact_updates_and_static_placement_by_default) {
+TEST(EngineSettings, A_program_gets_locked_updates_and_static_placement_by_default) {
   EXPECT_EQ(parsed({}).scheme(), "shared");
-  EXPECT_EQ(parsed({}).text("sync.updates"), "exact");
+  EXPECT_EQ(parsed({}).text("sync.updates"), "locked");
   const EngineSettings four = parsed({"cluster.nodes=4"});
   EXPECT_EQ(four.scheme(), "ssp(3)");
-  EXPECT_EQ(four.text("sync.updates"), "exact");
+  EXPECT_EQ(four.text("sync.updates"), "locked");
   EXPECT_EQ(four.text("sync.placement"), "static");
 }
 
@@ -51,6 +51,7 @@ TEST(EngineSettings, Unknown_keys_and_settings_without_effect_are_refused) {
 TEST(EngineSettings, An_old_value_is_refused_with_the_new_one) {
   EXPECT_EQ(parse_error({"sync.scheme=lend"}),
             "`sync.scheme=lend` in the test no longer exists; write rotate");
+  EXPECT_TRUE(parse_error({"sync.updates=exact"}).ends_with("write locked"));
   EXPECT_TRUE(parse_error({"sync.placements.items=lend"}).ends_with("write rotate"));
   EXPECT_EQ(parsed({"sync.scheme=local(8)"}).scheme(), "local(8)");
 }

@@ -18,6 +18,7 @@ struct Scheme {
   std::optional<AverageRule> average;
   // The scheme "rotate", which has no staleness bound.
   bool rotate = false;
+  bool exact = false;  // EngineSettings::parse() turns it into SyncOptions::needs_exact_steps
 
   std::string name() const;  // the value of the setting, as parse_scheme() reads it
 };

@@ -125,7 +125,7 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
         context.nodes));
   }
   const bool lockfree = (scheme.shared || scheme.rotate) && context.workload.can_average;
-  if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
+  if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::locked;
   if (!o.placement) o.placement = parse_placement(default_placement(o, context));
   check_rotation(o, context);
   complete_placement(o);
@@ -133,7 +133,7 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
 
 void refuse_inexact(const SyncOptions& o, const Workload& workload) {
   const bool is_lossy = o.average.codec != CodecRule::Kind::none;
-  if (!is_lossy && o.updates == Updates::exact) return;
+  if (!is_lossy && o.updates == Updates::locked) return;
   throw Error(workload.name + " needs exact counts, but " +
               (is_lossy ? "sync.compress rounds them" : "sync.updates = \"lockfree\" loses some") +
               "; leave it out");
@@ -162,10 +162,10 @@ void declare(Settings& s, SyncOptions& o) {
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
         "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), diloco, "
         "groups(M, S), gossip, consensus, backup_workers. Partitions that move between "
-        "nodes: rotate. Exact steps, the default for PyTorch, need no scheme");
+        "nodes: rotate. Exact steps, the default for PyTorch: exact");
   s.add("sync.strict", o.strict, "deterministic mode: two runs give bit-identical results")
       .only("sync.scheme=bsp|allreduce|local|outer");
-  s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
+  s.add("sync.updates", o.updates, {{"locked", Updates::locked}, {"lockfree", Updates::lockfree}},
         "whether every update is kept, or threads of a node may overwrite each other's as in "
         "Hogwild")
       .only(table_schemes);
@@ -235,6 +235,11 @@ bool is_table_setting(std::string_view key) {
 
 void complete(SyncOptions& o, const SyncContext& context) {
   if (!o.scheme) o.scheme = parse_scheme(default_scheme(o, context));
+  if (o.scheme->exact) {
+    throw Error(context.workload.name +
+                " takes no exact steps, but sync.scheme = \"exact\"; for runs that are "
+                "bit-identical, set sync.strict = true");
+  }
   if (o.copies == 0) o.copies = !o.averages() && context.may_lose_nodes ? 2 : 1;
   if (o.averages()) {
     complete_average(o, context);

@@ -33,6 +33,7 @@ constexpr struct {
     {"sync.scheme", "lend", "write rotate"},
     {"sync.scheme", "local", "write merge, or local(H) for local SGD"},
     {"sync.scheme", "backup", "write backup_workers"},
+    {"sync.updates", "exact", "write locked"},
     {"sync.placement", "lend", "write rotate"},
     {"sync.placements", "lend", "write rotate"},
     {"cluster.on_loss", "go_on", "write continue"},

@@ -75,13 +75,13 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
   }
 }
 
-// Each example adds 1 to a row of two tables. The exact table and the totals must count it once,
-// while the plain table may count repeated blocks twice.
+// Each example adds 1 to a row of two tables. The exactly-once table and the totals must count it
+// once, while the plain table may count repeated blocks twice.
 struct Counting {
   static constexpr size_t kExamples = 400, kRows = 50;
 
   void operator()(Run& run) {
-    const Table stamped = run.table("exact", {.rows = kRows, .exact = true});
+    const Table stamped = run.table("exact", {.rows = kRows, .exactly_once = true});
     const Table other = run.table("plain", {.rows = kRows});
     double examples = 0;
     run.state("examples", examples);

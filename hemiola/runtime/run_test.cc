@@ -260,7 +260,11 @@ TEST(UserProgram, Misuse_of_the_api_is_reported_with_an_explanation_and_no_worke
   }
   expect_error("did you mean",
                [] { simulate(silent({.settings = {"sync.schem=bsp"}}), Counting()); });
-  expect_error("is exact", [] { simulate(silent({.nodes = 2, .scheme = "gossip"}), Counting()); });
+  expect_error("takes no exact steps", [] {
+    simulate(silent({.scheme = "exact"}), [](hemiola::Run& run) { run.barrier(); });
+  });
+  expect_error("is exactly_once",
+               [] { simulate(silent({.nodes = 2, .scheme = "gossip"}), Counting()); });
   const Simulation two_at_once{.ns_per_example = 4e6, .kills = {{1, 0.5}, {2, 0.5}}};
   expect_error(ErrorCode::rows_lost,
                [&] { simulate(silent({.nodes = 4, .simulation = two_at_once}), Counting()); });

@@ -75,12 +75,12 @@ bool same_shape(const StoredTable& a, const StoredTable& b) {
                     [](const RowKind& x, const RowKind& y) { return x.name == y.name; });
 }
 
-// Whether the rows have the same state, apart from the stamps of exact tables.
+// Whether the rows have the same state, apart from the stamps of exactly-once tables.
 bool same_state(const StoredTable& saved, const StoredTable& now) {
   const uint64_t wanted = now.state_columns - now.stamp_columns;
-  // Earlier versions did not record that a table is exact. Stamps come in pairs, so any even number
-  // of additional columns is accepted.
-  if (now.exact && !saved.exact) {
+  // Earlier versions did not record that a table is exactly-once. Stamps come in pairs, so any even
+  // number of additional columns is accepted.
+  if (now.exactly_once && !saved.exactly_once) {
     return saved.state_columns >= wanted && (saved.state_columns - wanted) % 2 == 0;
   }
   return saved.state_columns == wanted + saved.stamp_columns;
@@ -88,9 +88,9 @@ bool same_state(const StoredTable& saved, const StoredTable& now) {
 
 uint32_t restored_length(const StoredTable& saved, const StoredTable& now) {
   if (!same_state(saved, now) || saved.optimizer != now.optimizer) return now.columns;
-  // In a table that is not exact, the stamp is the age of the row. It does not refer to blocks, so
-  // it is restored.
-  const bool with_stamps = !now.exact && saved.row_length() == now.row_length();
+  // In a table that is not exactly-once, the stamp is the age of the row. It does not refer to
+  // blocks, so it is restored.
+  const bool with_stamps = !now.exactly_once && saved.row_length() == now.row_length();
   return now.row_length() - (with_stamps ? 0 : now.stamp_columns);
 }
 

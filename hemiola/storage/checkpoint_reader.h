@@ -35,8 +35,8 @@ class CheckpointReader {
   // With this constructor, keys refer to the job's current rows. It also throws Error if
   // require_fits() does, or if the checkpoint has none of the job's rows.
   //
-  // The stamps of exact tables are not restored. A checkpoint has no half-done work, and a resumed
-  // run may reuse the stamps' numbers, so that new updates would be skipped as repetitions.
+  // The stamps of exactly-once tables are not restored. A checkpoint has no half-done work, and a
+  // resumed run may reuse the stamps' numbers, so that new updates would be skipped as repetitions.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now);
 
   const std::string& path() const { return good_.path; }

@@ -55,7 +55,7 @@ void fields(F& f, StoredTable& v) {
     }
   }
   f.maybe("optimizer", v.optimizer, !v.optimizer.empty());
-  f.maybe("exact", v.exact, v.exact);
+  f.maybe("exact", v.exactly_once, v.exactly_once);
   f.maybe("stamp_columns", v.stamp_columns, v.stamp_columns > 0);
   f.maybe("replica_values", v.replica_values, v.replica_values > 0);
   f.maybe("kinds", v.kinds, !v.kinds.empty());
@@ -311,7 +311,7 @@ std::vector<StoredTable> stored_tables(const JobData& data) {
                       {},
                       {},
                       stored_name(s.optimizer.kind),
-                      t.exact,
+                      t.exactly_once,
                       t.stamp_columns,
                       t.replica_values});
   }

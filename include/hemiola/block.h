@@ -71,8 +71,8 @@ class Block {
   const Work& work() const { return work_; }
 
   // Gives pointers to the rows of any table. Do not write through them to a table with
-  // TableShape::exact, because a repeated block would count twice. Under "rotate" on several nodes,
-  // a key stands for a whole partition, so use partition() or Table::pull().
+  // TableShape::exactly_once, because a repeated block would count twice. Under "rotate" on several
+  // nodes, a key stands for a whole partition, so use partition() or Table::pull().
   Parameters& parameters() const { return parameters_; }
   // Returns this block's partition of `table`, for writing. The plan must come from Run::grid().
   PartitionRows partition(const Table& table) const;

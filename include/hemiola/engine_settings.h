@@ -59,8 +59,8 @@ class EngineSettings {
   // its value is the default.
   //
   // The default scheme is "shared" if max_nodes() is 1, and otherwise "ssp(3)". Under both,
-  // sync.updates defaults to "exact" (this is not TableShape::exact). Under averaging schemes and
-  // "rotate" it defaults to "lockfree".
+  // sync.updates defaults to "locked". Under averaging schemes and "rotate" it defaults to
+  // "lockfree".
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.

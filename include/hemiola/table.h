@@ -55,7 +55,7 @@ struct TableShape {
   // How a push changes a row: sgd(), adagrad(), rowwise_adagrad() or adam() of
   // core/row_optimizer.h. By default the pushed values are added to the row. The optimizer's state
   // is hidden from the program, and is part of checkpoints. A table with an optimizer cannot be
-  // `exact` or have `state_dim`.
+  // `exactly_once` or have `state_dim`.
   RowOptimizer optimizer = {};
   // Further floats at the end of each row, for a program that applies an optimizer itself. They
   // start as zeros and are part of checkpoints, but schemes that average replicas do not average
@@ -67,10 +67,14 @@ struct TableShape {
   // Makes every push count exactly once, even if its block is repeated after a failure. All pushes
   // must be made in Run::blocks() or Run::once(), and a block must push the same keys in the same
   // order each time. It costs two floats in each row for each worker of the job.
-  bool exact = false;
+  bool exactly_once = false;
+  // Only for the message of a compiler that meets the old name.
+  struct RenamedToExactlyOnce {
+  } exact = {};
 
-  // The next two members limit the growth of a sparse table. Such a table cannot be `exact`, have
-  // `state_dim`, or be used with Table::edit() or "bsp strict". Its placement is always "static".
+  // The next two members limit the growth of a sparse table. Such a table cannot be `exactly_once`,
+  // have `state_dim`, or be used with Table::edit() or "bsp strict". Its placement is always
+  // "static".
 
   // A key gets a stored row only when it has been pushed to this many times, by all workers
   // together. The number is from 1 to 255. Earlier pushes are dropped, and the key reads as its
@@ -155,7 +159,7 @@ class Table {
   // set, so all workers should set the same rate.
   void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed by the next Run::step() or
-  // collective operation at the latest. Exact tables and tables with an optimizer do not allow
+  // collective operation at the latest. Tables with `exactly_once` or an optimizer do not allow
   // this.
   Edited edit(const Keys& keys) const;
   // A hint that this worker will pull these rows in `steps` steps from now. Returns at once.

@@ -347,10 +347,11 @@ void bind_run(nb::module_& m) {
     for (const Fingerprint& expected : begin_to_await_code()) hashes[expected.name] = expected.hash;
     return hashes;
   });
-  m.def("launcher_setting_keys", [] {
-    std::vector<std::string> keys;
-    for (const NamedSetting& setting : launcher_settings()) keys.push_back(setting.key);
-    return keys;
+  m.def("launcher_setting_texts", [] {
+    std::vector<std::string> texts;
+    for (const NamedSetting& setting : launcher_settings())
+      texts.push_back(setting.key + "=" + setting.text);
+    return texts;
   });
   m.def("describe_work", [](const std::string& detail) { WorkReporter(0).describe(detail); });
   m.def("note_repeatable_work", [] { WorkReporter(0).set_in_collective(true); });

@@ -61,13 +61,13 @@ RowOptimizer optimizer_from(const OptimizerFields& fields) {
 
 size_t declare_table(PythonWorker& self, const std::string& name, uint64_t rows, uint64_t dim,
                      const InitFields& init, const OptimizerFields& optimizer, uint32_t partitions,
-                     bool exact, uint64_t admit_after, uint64_t expire_after) {
+                     bool exactly_once, uint64_t admit_after, uint64_t expire_after) {
   const TableShape shape{.rows = rows,
                          .dim = dim,
                          .init = init_from(init),
                          .optimizer = optimizer_from(optimizer),
                          .partitions = partitions,
-                         .exact = exact,
+                         .exactly_once = exactly_once,
                          .admit_after = admit_after,
                          .expire_after = expire_after};
   return self.call([&](Run& run) {

@@ -148,7 +148,7 @@ class Worker:
         """Sets these fields of hemiola::Description."""
     def table(self, name: str, rows: int, dim: int, init: tuple[str, float, float, Any],
               optimizer: tuple[str, float, float, float, float, float], partitions: int,
-              exact: bool, admit_after: int, expire_after: int, /) -> int:
+              exactly_once: bool, admit_after: int, expire_after: int, /) -> int:
         """Returns the table's number. The arrays below are contiguous int64 or float32."""
     def pull(self, numpy: NumPy, table: int, dim: int, ids: Any, /) -> np.ndarray | None:
         """None if the ids are not such an array."""
@@ -226,7 +226,7 @@ def initial_rows(init: tuple[str, float, float, Any], seed: int, table: int, dim
 def exit_code(code: str, /) -> int: ...
 def override_exit_code(code: int, /) -> None:
     """The process exits with this code when the interpreter has shut down."""
-def launcher_setting_keys() -> list[str]: ...
+def launcher_setting_texts() -> list[str]: ...
 def has_supervisor() -> bool: ...
 def begin_to_await_code() -> dict[str, int]: ...
 def describe_work(detail: str, /) -> None:

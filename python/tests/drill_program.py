@@ -79,7 +79,7 @@ def exact_steps(faults):
 def exact_table(faults):
     ids = np.random.default_rng(0).integers(50, size=300)
     run = hemiola.join()
-    counts = run.table("counts", rows=50, dim=1, exact=True)
+    counts = run.table("counts", rows=50, dim=1, exactly_once=True)
     for _ in faults.epochs(run):
         for block in run.blocks(len(ids), size=10):
             for half in np.split(ids[block], 2):

@@ -19,7 +19,7 @@ COUNTING = """
     doomed = "kill" in sys.argv and (os.environ["HEMIOLA_NODE"]
                                      == os.environ["HEMIOLA_RESTARTS"] == "0")
     run = hemiola.join(scheme="ssp(3)")
-    counts = run.table("counts", dim=2, exact=True)
+    counts = run.table("counts", dim=2, exactly_once=True)
     users = run.table("users", dim=4, init=hemiola.constant(1), optimizer=hemiola.Adagrad(lr=0.1))
     for epoch in run.epochs(int(sys.argv[1])):
         for block in run.blocks(len(ids), size=50):
@@ -56,7 +56,7 @@ def test_a_job_that_loses_rows_of_an_exact_table_restarts_from_its_checkpoint():
         import os, signal, hemiola, numpy as np
         doomed = os.environ["HEMIOLA_NODE"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
         run = hemiola.join()
-        counts = run.table("counts", rows=100, exact=True)
+        counts = run.table("counts", rows=100, exactly_once=True)
         for epoch in run.epochs(3):
             for block in run.blocks(100, size=5):
                 counts.push(np.arange(100)[block], np.ones((5, 1)))
@@ -263,7 +263,7 @@ def test_an_exact_table_stays_exact_if_the_job_is_stopped_after_a_node_has_left_
     script = write_script("""
         import os, signal, time, hemiola, numpy as np
         run = hemiola.join()
-        table = run.table("counts", exact=True)
+        table = run.table("counts", exactly_once=True)
         for block in run.blocks(30, 1):
             table.push([block.start], [[1]])
             run.step()

@@ -76,7 +76,9 @@ def test_an_id_is_stored_from_its_third_push_on(run):
 
 
 def test_a_row_expires_when_it_is_no_longer_pushed_to(run):
-    for wrong in {"expire_after": 0}, {"expire_after": 1.5}, {"expire_after": 2, "exact": True}:
+    assert "write exactly_once=True" in str(refusal(run.table, "wrong", exact=True))
+    for wrong in ({"expire_after": 0}, {"expire_after": 1.5},
+                  {"expire_after": 2, "exactly_once": True}):
         refusal(run.table, "wrong", **wrong)
     table = run.table("t", init=hemiola.constant(5), expire_after=20)
     for epoch in run.epochs(4):
@@ -203,7 +205,7 @@ def test_a_wrong_declaration_raises_an_error(run):
                     {"optimizer": "adam"}, {"optimizer": hemiola.Adam}, {"partitions": 2},
                     {"optimizer": hemiola.SGD(-1)}, {"optimizer": hemiola.SGD("fast")},
                     {"optimizer": hemiola.Adam(0.1, betas=0.9)},
-                    {"optimizer": hemiola.SGD(0.1), "exact": True}):
+                    {"optimizer": hemiola.SGD(0.1), "exactly_once": True}):
         refusal(run.table, "t", **options)
     refusal(hemiola.normal, -1), refusal(hemiola.uniform, 1, 0), refusal(hemiola.constant, np.inf)
 

@@ -255,7 +255,7 @@ def test_equal_streams_give_one_model_and_a_single_other_example_ends_the_job(sc
                 optimizer.step()
             with open("weights", "a") as file:
                 print(model.weight.item(), file=file)"""),
-        nodes=2, options=[] if scheme == "exact" else [f"sync.scheme={scheme}"])
+        nodes=2, options=[f"sync.scheme={scheme}"])
     assert job.wait() == 1 and "in the examples of the stream" in job.output
     first, second = notes("weights")
     assert first == second

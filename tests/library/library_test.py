@@ -50,7 +50,7 @@ int main(int argc, char** argv) {{
   return losses.size() != 10 || result.nodes_lost != 1 || last_value < 0.05;
 }}"""
 
-# probe WHAT NODE [SETTING...] counts to 1000 in an exact table. In the middle of its second block,
+# probe WHAT NODE [SETTING...] counts to 1000 in an exactly-once table. In the middle of its second block,
 # the first process of NODE does WHAT. The other nodes pause after about 200 pushes until that has
 # happened, so that they cannot finish the job first. If NODE is -1, no node pauses.
 PROBE = """#include <hemiola/hemiola.h>
@@ -61,7 +61,7 @@ int main(int argc, char** argv) try {
   const std::string what = argv[1];
   const int node = atoi(argv[2]);
   const auto work = [&](hemiola::Run& run) {
-    auto table = run.table("table", {.rows = 20, .exact = true});
+    auto table = run.table("table", {.rows = 20, .exactly_once = true});
     int pushes = 0;
     for (auto block : run.blocks(1000, 10)) {
       for (size_t n : block) {

@@ -61,7 +61,7 @@ void train_dense_model(Run& run, const Length& length) {
 
 double messages_per_node(const std::string& scheme, int nodes, const Length& length) {
   Config config = silent({.nodes = nodes,
-                          .scheme = scheme == "exact" ? "" : scheme,
+                          .scheme = scheme,
                           .simulation = {.ns_per_example = 1e9 / kExamplesPerSecond}});
   if (scheme.starts_with("diloco")) config.settings = {"sync.warm_start=0"};
   std::vector<RunFinished> results;

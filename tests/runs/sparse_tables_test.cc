@@ -243,7 +243,8 @@ TEST(SparseTables, Each_row_is_counted_once_and_is_in_the_owned_keys_of_one_work
 
 TEST(SparseTables, Edits_and_exact_pushes_work_as_in_dense_tables) {
   simulate(silent({.nodes = 3}), [](hemiola::Run& run) {
-    const Table edited = run.table("edited", {}), exact = run.table("exact", {.exact = true});
+    const Table edited = run.table("edited", {}),
+                exact = run.table("exact", {.exactly_once = true});
     for (const Examples block : run.blocks(100, 1)) {
       edited.edit({-5})[0][0] += 1;
       exact.push({-static_cast<int64_t>(block[0] % 2)}, {1});
@@ -269,7 +270,7 @@ TEST(SparseTables, Invalid_declarations_are_rejected) {
                                {.partitions = 2},
                                {.rows = 4, .optimizer = sgd(0.1F), .partitions = 2},
                                {.optimizer = sgd(0.1F), .state_dim = 1},
-                               {.optimizer = sgd(0.1F), .exact = true},
+                               {.optimizer = sgd(0.1F), .exactly_once = true},
                                {.optimizer = sgd(-1)},
                                {.optimizer = adagrad(NAN)},
                                {.optimizer = adam(0.1F, INFINITY)},

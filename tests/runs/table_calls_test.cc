@@ -158,14 +158,14 @@ TEST(SeveralTables, The_messages_of_a_step_do_not_grow_with_the_number_of_tables
   }
 }
 
-TEST(SeveralTables, Calls_work_under_allreduce_rotate_and_strict_bsp_and_with_exact_tables) {
+TEST(SeveralTables, Calls_work_under_allreduce_rotate_and_strict_bsp_and_with_exactly_once_tables) {
   for (const std::string scheme : {"allreduce", "rotate", "bsp strict", "ssp(1)"}) {
     SCOPED_TRACE(scheme);
     simulate(silent({.nodes = 2, .scheme = scheme}), [&](hemiola::Run& run) {
       const uint32_t partitions = scheme == "rotate" ? 2 : 0;
       const Table a = run.table("a", {.rows = 4, .partitions = partitions});
       const Table b =
-          run.table("b", {.rows = 4, .partitions = partitions, .exact = scheme == "ssp(1)"});
+          run.table("b", {.rows = 4, .partitions = partitions, .exactly_once = scheme == "ssp(1)"});
       run.once([&] {
         run.prefetch({{a, {1}}, {b, {2}}});
         run.push({{a, {1, 1}, std::array{1.0F, 2.0F}}, {b, {2}, std::array{7.0F}}});

@@ -322,7 +322,7 @@ TEST(GrowthLimits, Invalid_declarations_and_calls_are_rejected) {
                                {.rows = 4, .expire_after = 5},
                                {.rows = 4, .admit_after = 2},
                                {.state_dim = 1, .admit_after = 2},
-                               {.exact = true, .admit_after = 2}};
+                               {.exactly_once = true, .admit_after = 2}};
   for (const TableShape& shape : shapes) {
     SCOPED_TRACE(&shape - shapes);
     expect_refusal({}, [&](auto& run) { run.table("t", shape); });

@@ -75,7 +75,7 @@ struct Outcome {
 
 Config config_of(const Job& job, const test::TempFolder& folder) {
   return {.nodes = 4,
-          .scheme = job.scheme == "exact" ? "" : job.scheme,
+          .scheme = job.scheme,
           .settings = job.has_table() ? std::vector{"sync.placement=" + job.placement}
                                       : std::vector<std::string>(),
           .folder = folder.path("run"),

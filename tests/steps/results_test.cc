@@ -164,7 +164,7 @@ TEST(OtherData, A_newcomer_with_other_steps_fails_alone_and_changes_nothing) {
 // Each block adds `datum` to a row.
 struct Pushing {
   void operator()(Run& run) const {
-    const Table table = run.table("sum", {.rows = 1, .exact = exact});
+    const Table table = run.table("sum", {.rows = 1, .exactly_once = exact});
     for ([[maybe_unused]] const int epoch : run.epochs(epochs)) {
       for ([[maybe_unused]] const Examples block : run.blocks(examples, 50))
         table.push({0}, {datum});

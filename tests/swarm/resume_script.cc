@@ -53,8 +53,9 @@ class ScriptRun {
       return;
     }
     if (script_.model == ModelKind::table) {
-      table_ = run_.table("cells", {.rows = cells_.size(),
-                                    .exact = script_.defect != Defect::repeated_push_counts});
+      table_ = run_.table(
+          "cells",
+          {.rows = cells_.size(), .exactly_once = script_.defect != Defect::repeated_push_counts});
     } else {
       run_.replica("cells", cells_);
     }

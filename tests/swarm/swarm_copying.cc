@@ -101,7 +101,7 @@ std::array<uint32_t, kKeysPerStep> draw_keys(uint64_t seed, uint32_t rows) {
   return keys;
 }
 
-// The rows of the exact table after the given number of epochs.
+// The rows of the exactly-once table after the given number of epochs.
 std::vector<float> exact_counts(float epochs) {
   std::vector<float> counts(kCountedRows);
   for (size_t first = 0; first < kCopyingExamples; first += kStepSize) {
@@ -125,9 +125,9 @@ void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
   const NumberedTable counts(run, trial, "counts",
                              {.rows = kCountedRows, .dim = kCountedProcesses});
   std::optional<NumberedTable> exact;
-  if (trial.has_exact_table()) {
+  if (trial.has_exactly_once_table()) {
     exact.emplace(run, trial, "exact",
-                  TableShape{.rows = kCountedRows, .exact = !trial.omits_exact});
+                  TableShape{.rows = kCountedRows, .exactly_once = !trial.omits_exactly_once});
   }
   std::vector<float> deltas(kKeysPerStep * kCountedProcesses);
   const bool has_cell = hooks.process_index < kCountedProcesses;
@@ -149,7 +149,8 @@ void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
     for (Key k{0}; k.value < kCountedRows; ++k.value)
       hooks.check_row(k, &rows[k.value * kCountedProcesses]);
     if (exact && exact->values() != exact_counts(epoch + 1) && hooks.trusts_rows()) {
-      context.watch.report_error(fmt::format("the exact table is wrong after epoch {}", epoch));
+      context.watch.report_error(
+          fmt::format("the exactly-once table is wrong after epoch {}", epoch));
     }
   });
 }

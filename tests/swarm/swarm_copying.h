@@ -19,8 +19,8 @@ struct ProgramContext {
   WatchedProcess& process;
 };
 
-// A counting job (swarm_count.h). If trial.has_exact_table(), it also pushes to an exact table,
-// which it checks after each epoch as long as hooks.trusts_rows().
+// A counting job (swarm_count.h). If trial.has_exactly_once_table(), it also pushes to an
+// exactly-once table, which it checks after each epoch as long as hooks.trusts_rows().
 void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
                       const CountHooks& hooks);
 

@@ -360,7 +360,7 @@ TEST(Swarm, A_node_that_leaves_without_handing_over_its_state_is_caught) {
 
 Trial without_defects(Trial trial) {
   trial.sabotage = ClusterSabotage::none;
-  trial.store_accepts_all = trial.omits_exact = false;
+  trial.store_accepts_all = trial.omits_exactly_once = false;
   if (trial.is_counting()) trial.copies = 2;
   return trial;
 }
@@ -417,7 +417,7 @@ TEST(Swarm, A_table_that_should_be_exact_and_is_not_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) {
               t = counting_trial(t.seed);
               t.placement = "static";
-              t.copying = t.omits_exact = true;
+              t.copying = t.omits_exactly_once = true;
             }),
             0u);
 }

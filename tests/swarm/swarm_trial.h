@@ -60,8 +60,9 @@ struct Trial {
   Duration time_to_finish = seconds(90);  // after the last fault the job must end within this time
   ClusterSabotage sabotage = ClusterSabotage::none;
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
-  // A deliberate defect: the table is not declared as exact, although has_exact_table() is true.
-  bool omits_exact = false;
+  // A deliberate defect: the table is not declared as exact, although has_exactly_once_table() is
+  // true.
+  bool omits_exactly_once = false;
   bool hides_machines = false;  // a deliberate defect: all nodes claim to be on one machine
   bool verbose = false;         // prints the nodes' log to standard output
   bool traced = false;          // prints each simulator event to standard error
@@ -77,7 +78,7 @@ struct Trial {
   // The factor on the amount of data, which makes a job of many nodes last as long as a small one.
   uint32_t scale() const { return has_many_nodes() ? nodes / 4 : 1; }
   bool is_counting() const { return model == "counts"; }
-  bool has_exact_table() const { return copying && is_counting() && placement == "static"; }
+  bool has_exactly_once_table() const { return copying && is_counting() && placement == "static"; }
   bool averages() const;
 };
 

@@ -117,7 +117,7 @@ TEST(ResultWriter, Finish_keeps_the_model_of_the_last_save_whichever_node_fails)
     Config config = in_folder(folder, job);
     config.simulation.checkpoints = false;
     simulate(config, [](hemiola::Run& run) {
-      const Table table = run.table("t", {.rows = 9, .exact = true});
+      const Table table = run.table("t", {.rows = 9, .exactly_once = true});
       for (const int epoch : run.epochs(4)) {
         for (const Examples block : run.blocks(360, 40)) table.push({block[0] / 40}, {1});
         if (epoch < 2) run.save();

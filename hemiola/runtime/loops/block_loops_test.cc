@@ -358,7 +358,7 @@ INSTANTIATE_TEST_SUITE_P(Nodes, RotationTraffic, testing::Values(3, 8));
 
 TEST(BlockLoops, An_exact_table_refuses_pushes_in_a_loop_that_could_count_them_twice) {
   const auto work = [](hemiola::Run& run) {
-    const Table table = run.table("t", {.rows = 1, .exact = true});
+    const Table table = run.table("t", {.rows = 1, .exactly_once = true});
     run.for_each_block({.blocks = {{1}}}, [&](Block&) { table.push({0}, {1}); });
   };
   expect_error("is exact", [&] { simulate(silent({.nodes = 2}), work); });
@@ -422,9 +422,10 @@ TEST(BlockLoops, A_replica_is_synchronised_before_and_after_the_loop_in_every_ep
 TEST(BlockLoops, Only_the_two_tables_of_a_grid_have_partitions_and_only_if_they_are_not_exact) {
   const auto partition_of = [](uint32_t table, bool exact) {
     simulate(silent({.nodes = 2}), [=](hemiola::Run& run) {
-      const Table tables[] = {run.table("rows", {.rows = 3, .partitions = 3, .exact = exact}),
-                              run.table("columns", {.rows = 2, .partitions = 2}),
-                              run.table("biases", {.rows = 3, .partitions = 3})};
+      const Table tables[] = {
+          run.table("rows", {.rows = 3, .partitions = 3, .exactly_once = exact}),
+          run.table("columns", {.rows = 2, .partitions = 2}),
+          run.table("biases", {.rows = 3, .partitions = 3})};
       run.for_each_block(run.grid(tables[0], tables[1], std::vector<uint32_t>(6, 1)),
                          [&](Block& block) { block.partition(tables[table]); });
     });

@@ -54,9 +54,9 @@ PartitionRows Grid::partition(const Block& block, TableId table) const {
     const BlockSpec& spec = plan_.blocks[index];
     return Key{table.value == 0 ? spec.row_group : spec.column_group - first_ranges[0].count};
   };
-  if (declared.exact) {
-    throw Error(
-        fmt::format("`{}` is exact: use push() in blocks(), not partition()", declared.spec.name));
+  if (declared.exactly_once) {
+    throw Error(fmt::format("`{}` is exactly_once: use push() in blocks(), not partition()",
+                            declared.spec.name));
   }
   if (table.value > 1 || ranges.size() != 1 || first_ranges.size() != 1 ||
       partition_of(block.index()).value >= ranges[0].count) {

@@ -24,7 +24,7 @@ void plan_repeats(WorkerGeneration& generation, const Declarations& declared,
 
   std::set<StampedBlock> unfinished;
   for (TableId table{0}; table.value < declared.tables().size(); ++table.value) {
-    if (!declared.table(table).exact) continue;
+    if (!declared.table(table).exactly_once) continue;
     for (const PartitionView& partition : own_partitions(generation, table)) {
       collect_stamps(partition, declared.table(table).length, first_block, is_unfinished,
                      unfinished);

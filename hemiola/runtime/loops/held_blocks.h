@@ -13,7 +13,8 @@ namespace hemiola::runtime {
 // `own` are this worker's, oldest first, in a loop of `count` blocks.
 void share_held_blocks(WorkerGeneration& generation, const Declarations& declared,
                        const BlockStamps& stamps, const std::vector<uint32_t>& own, size_t count);
-// Precedes the first block that a worker takes of a pass with exact tables, in each generation.
+// Precedes the first block that a worker takes of a pass with exactly-once tables, in each
+// generation.
 void prepare_stamps(WorkerGeneration& generation, const Declarations& declared,
                     const BlockStamps& stamps, size_t count);
 

@@ -433,7 +433,7 @@ void Node::write_emergency_checkpoint(BlockedJob blocked) {
   // A model in the program's memory can be saved only by that program, when the job ends.
   if (declared().exact_steps() || declared().borrows_replicas()) return;
   // The workers are in the middle of their blocks. A resumed run would repeat these blocks, and
-  // could not tell which of their pushes an exact table already has.
+  // could not tell which of their pushes an exactly-once table already has.
   if (declared().has_stamps()) return;
   const auto boundary = workers_[0]->boundaries.last_boundary.get();
   if (!boundary) return;

@@ -1,4 +1,4 @@
-// Makes each push to an exact table count once, although its block may be repeated.
+// Makes each push to an exactly-once table count once, although its block may be repeated.
 //
 // Each row ends with a *stamp* for each worker number: the last block in which that worker pushed
 // to the row, and how many rows that block had pushed by then. A replacement writes where its

@@ -1,4 +1,4 @@
-// Tests that an exact table counts each push once, across failures and resumes.
+// Tests that an exactly-once table counts each push once, across failures and resumes.
 #include <gtest/gtest.h>
 
 #include <stop_token>
@@ -14,7 +14,8 @@ struct CountingInFewRows {
   static constexpr size_t kRows = 8;
 
   void operator()(Run& run) {
-    const Table table = run.table("counts", {.rows = run.seed() % 2 ? kRows : 0, .exact = true});
+    const Table table =
+        run.table("counts", {.rows = run.seed() % 2 ? kRows : 0, .exactly_once = true});
     for (const Examples block : run.blocks(examples, 2 * kRows)) {
       for (const size_t example : block) {
         table.push({example % kRows}, {1});
@@ -134,7 +135,7 @@ TEST(Stamps, An_exact_table_has_each_push_once_when_two_nodes_fail_in_one_epoch)
     constexpr size_t kExamples = 800, kRows = 5;  // every block pushes to every row
     std::vector<float> counts;
     const Result result = simulate(config, [&](hemiola::Run& run) {
-      const Table table = run.table("counts", {.rows = kRows, .exact = true});
+      const Table table = run.table("counts", {.rows = kRows, .exactly_once = true});
       for (const Examples block : run.blocks(kExamples, 10)) {
         for (const size_t example : block) {
           table.push({example % kRows}, {1});
@@ -152,7 +153,7 @@ TEST(Stamps, Pushes_to_an_exact_table_inside_once_are_not_doubled_if_the_worker_
   int actions = 0;
   simulate(silent({.nodes = 3, .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}}}),
            [&](hemiola::Run& run) {
-             const Table table = run.table("t", {.rows = 9, .exact = true});
+             const Table table = run.table("t", {.rows = 9, .exactly_once = true});
              run.once([&] {
                ++actions;
                for (int i = 0; i < 90; ++i) table.push({i % 9}, {1}), run.step();
@@ -183,7 +184,7 @@ class StopNearFailure : public testing::Test {
     std::stop_source stop;
     std::vector<float> counts;
     const auto program = [&](hemiola::Run& run) {
-      const Table table = run.table("counts", {.rows = kRows, .exact = true});
+      const Table table = run.table("counts", {.rows = kRows, .exactly_once = true});
       push_all(run, [&](size_t example) {
         table.push({example % kRows}, {1});
         run.step(1);
@@ -253,7 +254,7 @@ TEST(Stamps, Resuming_does_not_mistake_the_stamps_of_an_exact_table_for_optimize
   const test::TempFolder folder;
   const auto with_state = [](uint64_t floats) {
     return [floats](hemiola::Run& run) {
-      run.table("t", {.rows = 9, .state_dim = floats, .exact = true});
+      run.table("t", {.rows = 9, .state_dim = floats, .exactly_once = true});
       for ([[maybe_unused]] const int epoch : run.epochs(1)) run.step();
     };
   };

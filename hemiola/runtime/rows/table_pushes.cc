@@ -15,8 +15,8 @@ void TablePushes::check_push(const TablePart& part) const {
     throw Error(fmt::format("cannot push {} floats to {} rows of table `{}`: each row needs {}",
                             updates.size(), keys.size(), declared.spec.name, declared.length));
   }
-  if (declared.exact && !stamps_.is_in_block()) {
-    throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
+  if (declared.exactly_once && !stamps_.is_in_block()) {
+    throw Error(fmt::format("`{}` is exactly_once, so push to it only in blocks() or in once()",
                             declared.spec.name));
   }
   if (declared_.has_exact_tables() && (!gradients_ || declared.spec.optimizer.adds())) {
@@ -49,7 +49,7 @@ void TablePushes::push(std::span<const TablePart> parts) {
     pushes_.clear();
     for (size_t i = 0; i < parts.size(); parts_done = std::max(parts_done, ++i)) {
       const auto& [table, keys, updates] = parts[i];
-      if (client && !declared_.table(table).exact) {
+      if (client && !declared_.table(table).exactly_once) {
         if (!keys.empty()) pushes_.push_back({table, keys, updates, steps_[i]});
       } else if (i >= parts_done) {
         // These tables are changed in place, and their changes travel together when the step ends.

@@ -126,9 +126,9 @@ void TableReads::check_edit(TableId table) const {
   const DeclaredTable& declared = declared_.table(table);
   if (declared_.has_exact_tables())
     throw Error(fmt::format("`{}` takes exact steps: use push(), not edit()", declared.spec.name));
-  if (!declared.exact && declared.spec.optimizer.adds() && !declared.growth.any()) return;
+  if (!declared.exactly_once && declared.spec.optimizer.adds() && !declared.growth.any()) return;
   throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
-                          declared.exact          ? "is exact"
+                          declared.exactly_once   ? "is exactly_once"
                           : declared.growth.any() ? "has limits on its growth"
                                                   : "has an optimizer"));
 }

@@ -72,16 +72,16 @@ std::vector<Edge> edges_of_topology(const std::string& topology) {
   return parse_edges(text, path);
 }
 
-void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
-  if (sync.averages() || sync.coding.lossy() || sync.updates != SyncOptions::Updates::exact) {
-    throw Error(
-        fmt::format("`{}` is exact, so it needs a scheme that adds updates (shared, bsp, ssp, "
-                    "essp, async) and cannot be used with sync.compress or sync.updates=lockfree",
-                    name));
+void require_scheme_for_exactly_once(const std::string& name, const SyncOptions& sync) {
+  if (sync.averages() || sync.coding.lossy() || sync.updates != SyncOptions::Updates::locked) {
+    throw Error(fmt::format(
+        "`{}` is exactly_once, so it needs a scheme that adds updates (shared, bsp, ssp, "
+        "essp, async) and cannot be used with sync.compress or sync.updates=lockfree",
+        name));
   }
   if (!sync.placement_of(name).adapts()) return;
   throw Error(fmt::format(
-      "`{0}` is exact, so its rows must not move: set sync.placements.{0}=static", name));
+      "`{0}` is exactly_once, so its rows must not move: set sync.placements.{0}=static", name));
 }
 
 GrowthLimits growth_limits_of(const std::string& name, const TableShape& shape,
@@ -95,11 +95,11 @@ GrowthLimits growth_limits_of(const std::string& name, const TableShape& shape,
   if (!limits.any()) return limits;
   const std::string subject =
       fmt::format("`{}` has `{}`", name, limits.admit_after > 1 ? "admit_after" : "expire_after");
-  if (shape.rows > 0 || shape.exact || shape.state_dim > 0) {
+  if (shape.rows > 0 || shape.exactly_once || shape.state_dim > 0) {
     throw Error(fmt::format("{}, so leave out `{}`", subject,
-                            shape.rows > 0 ? "rows"
-                            : shape.exact  ? "exact"
-                                           : "state_dim"));
+                            shape.rows > 0       ? "rows"
+                            : shape.exactly_once ? "exactly_once"
+                                                 : "state_dim"));
   }
   if (!sync.averages() && sync.staleness_of(name).strict) {
     throw Error(subject + ", which \"bsp strict\" does not allow; choose bsp");
@@ -222,14 +222,15 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
     throw Error(fmt::format("`{}` has {} rows of {} floats, but {} initial values", name,
                             shape.rows, shape.dim, given->size()));
   }
-  if (!shape.optimizer.adds() && (shape.exact || shape.state_dim > 0)) {
+  if (!shape.optimizer.adds() && (shape.exactly_once || shape.state_dim > 0)) {
     throw Error(fmt::format(
         "`{}` has an optimizer, so leave out `{}`, which is only for tables without one", name,
-        shape.exact ? "exact" : "state_dim"));
+        shape.exactly_once ? "exactly_once" : "state_dim"));
   }
-  if (shape.exact) require_exact_scheme(name, config_.sync);
-  const uint32_t stamps =
-      shape.exact && config_.survives() ? 2 * config_.max_nodes() * config_.cluster.workers : 0;
+  if (shape.exactly_once) require_scheme_for_exactly_once(name, config_.sync);
+  const uint32_t stamps = shape.exactly_once && config_.survives()
+                              ? 2 * config_.max_nodes() * config_.cluster.workers
+                              : 0;
   const auto rows = static_cast<uint32_t>(shape.rows);
   const GrowthLimits growth = growth_limits_of(name, shape, config_.sync);
   const uint64_t hidden_columns =
@@ -237,7 +238,7 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
   DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length + hidden_columns),
                                static_cast<uint32_t>(shape.dim), shape.init.rule, shape.optimizer},
                       .length = static_cast<uint32_t>(length),
-                      .exact = shape.exact,
+                      .exactly_once = shape.exactly_once,
                       .growth = growth,
                       .initial_values = given};
   table.spec.init.seed = mix(config_.seed, tables_.size());
@@ -267,7 +268,7 @@ TableId Declarations::add(DeclaredTable table) {
   if (!spec.optimizer.adds()) require_valid_optimizer(table);
   text_ += fmt::format("table {} = {}, {} rows of {} from {}{}", tables_.size() + 1, spec.name,
                        spec.sparse() ? "sparse" : std::to_string(spec.rows), table.length,
-                       initial_values_text(table), table.exact ? ", exact" : "");
+                       initial_values_text(table), table.exactly_once ? ", exactly_once" : "");
   if (!spec.optimizer.adds()) text_ += ", " + optimizer_text(spec.optimizer);
   if (table.growth.admit_after > 1)
     text_ += fmt::format(", admit_after {}", table.growth.admit_after);
@@ -401,7 +402,7 @@ void Declarations::close_exact_tables() {
   for (const NamedSetting& setting : config_.named) {
     const std::string& key = setting.key;
     const bool applies =
-        key == "sync.copies" ||
+        key == "sync.copies" || (key == "sync.scheme" && config_.sync.needs_exact_steps) ||
         (key == "sync.sampling" && config_.sync.sampling->kind == SamplingRule::Kind::independent);
     if (applies || !(key == "sync.scheme" || key == "sync.strict" || is_table_setting(key)))
       continue;
@@ -414,9 +415,9 @@ void Declarations::close_exact_tables() {
     throw Error("a program with exact steps cannot have a replica() or a hook()");
   std::vector<TableOptions> tables;
   for (const DeclaredTable& table : tables_) {
-    if (table.exact || !table.details.partitions.empty()) {
+    if (table.exactly_once || !table.details.partitions.empty()) {
       throw Error(fmt::format("table `{}` takes exact steps, so leave out `{}`", table.spec.name,
-                              table.exact ? "exact" : "partitions"));
+                              table.exactly_once ? "exactly_once" : "partitions"));
     }
     tables.push_back({.spec = table.spec, .growth = table.growth});
   }
@@ -428,6 +429,12 @@ void Declarations::close_exact_tables() {
 }
 
 void Declarations::close() {
+  if (config_.sync.needs_exact_steps && !exact_steps_) {
+    throw Error(
+        "the scheme is \"exact\", but the program takes no exact steps; use hemiola.torch.join() "
+        "or "
+        "Run::exact_steps(), or choose a scheme such as ssp(3)");
+  }
   if (has_exact_tables()) {
     close_exact_tables();
   } else if (!tables_.empty()) {
@@ -452,9 +459,9 @@ JobData Declarations::job_data() const {
   JobData data{{}, description_.data_digest};
   for (const DeclaredTable& table : tables_) {
     const uint32_t stamps =
-        table.exact ? table.spec.row_length - table.length : table.growth.columns();
+        table.exactly_once ? table.spec.row_length - table.length : table.growth.columns();
     data.tables.push_back(
-        {table.spec, table.details.kinds, table.details.names, table.exact, stamps});
+        {table.spec, table.details.kinds, table.details.names, table.exactly_once, stamps});
   }
   for (const DeclaredReplica& replica : replicas_) {
     if (replica.table) {
@@ -512,8 +519,8 @@ uint32_t Declarations::replication_factor() const {
 }
 
 bool Declarations::has_stamps() const {
-  return std::ranges::any_of(tables_,
-                             [](auto& t) { return t.exact && t.length < t.spec.row_length; });
+  return std::ranges::any_of(
+      tables_, [](auto& t) { return t.exactly_once && t.length < t.spec.row_length; });
 }
 
 bool Declarations::expires_rows() const {
@@ -538,7 +545,7 @@ std::vector<TableOptions> Declarations::table_options() const {
     options.staleness = sync.staleness_of(table.spec.name);
     options.growth = table.growth;
     if (!table.growth.any()) options.placement = sync.placement_of(table.spec.name);
-    options.locks_rows = sync.updates == SyncOptions::Updates::exact || borrows_replicas();
+    options.locks_rows = sync.updates == SyncOptions::Updates::locked || borrows_replicas();
     options.coding = sync.coding;
     const bool partitioned = !table.details.partitions.empty();
     if (!partitioned && options.placement.rotates() && config_.cluster.nodes > 1) {

@@ -25,7 +25,7 @@ struct DeclaredTable {
   // state, stamps or the counter for `growth` (table/store/row_format.h).
   uint32_t length = 0;
   // Applies each push once, even if work is repeated (rows/stamps.h).
-  bool exact = false;
+  bool exactly_once = false;
   GrowthLimits growth = {};
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into this
 };
@@ -101,7 +101,7 @@ class Declarations {
   double state_bytes(uint32_t nodes) const;
   bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
   uint32_t replication_factor() const;
-  // Exact tables need stamps only in a fault-tolerant job.
+  // Exactly-once tables need stamps only in a fault-tolerant job.
   bool has_stamps() const;
   bool expires_rows() const;
   // If so, each partition is stored as one row.

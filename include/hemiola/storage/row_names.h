@@ -31,11 +31,11 @@ struct JobTable {
   TableSpec spec;
   std::vector<RowKind> kinds;  // empty if the number and order of rows do not depend on the data
   RowNames names;
-  // With TableShape::exact, each row ends with *stamps*, floats that record which updates of each
-  // worker it contains. Their number depends on the number of workers, and may be zero.
+  // With TableShape::exactly_once, each row ends with *stamps*, floats that record which updates of
+  // each worker it contains. Their number depends on the number of workers, and may be zero.
   // `stamp_columns` also counts the float for the row's age in a table that limits its growth, so
-  // it can be nonzero although `exact` is false.
-  bool exact = false;
+  // it can be nonzero although `exactly_once` is false.
+  bool exactly_once = false;
   uint32_t stamp_columns = 0;
   // The length of the Run::replica() that this table stores, or 0 for an ordinary table.
   uint64_t replica_values = 0;

@@ -146,8 +146,9 @@ class Run:
     # Declarations. All workers make the same ones, before any loop or other call.
 
     def table(self, name: str, dim: int = 1, *, rows: int | None = None, init: Any = None,
-              optimizer: RowOptimizer | None = None, exact: bool = False,
-              partitions: int = 0, admit_after: int = 1, expire_after: int | None = None) -> Table:
+              optimizer: RowOptimizer | None = None, exactly_once: bool = False,
+              partitions: int = 0, admit_after: int = 1, expire_after: int | None = None,
+              exact: None = None) -> Table:
         """Declares a table of rows that all workers share. docs/python/tables.md is the guide.
 
         Args:
@@ -159,15 +160,18 @@ class Run:
                 `rows` also takes an array of the shape (rows, dim).
             optimizer: hemiola.SGD(), Adagrad(), RowwiseAdagrad() or Adam(), which the owner of a
                 row applies to pushed gradients. Without one, a push is added.
-            exact: makes every push count once, even if its block is repeated after a failure. A
-                block must then push the same ids in the same order each time.
+            exactly_once: makes every push count once, even if its block is repeated after a
+                failure. A block must then push the same ids in the same order each time.
             partitions: the number of parts that move between nodes under the scheme "rotate".
             admit_after: a sparse table stores a row only once its id has had this many pushes,
                 counted over all workers, and drops the earlier pushes. It may be up to 255.
             expire_after: a sparse table removes the rows that no push has changed for at least this
                 many steps. Under a scheme it does so only in collective operations.
+            exact: the former name of `exactly_once`, which raises an Error.
         """
-        table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions,
+        if exact is not None:
+            raise Error(f"`exact` of the table `{name}` has a new name: write exactly_once={exact}")
+        table = Table(self._engine, name, dim, rows, init, optimizer, exactly_once, partitions,
                       admit_after, expire_after)
         self._has_tables = True
         return table

@@ -45,8 +45,8 @@ class Table:
     """
 
     def __init__(self, engine: Engine, name: str, dim: int, rows: int | None, init: Any,
-                 optimizer: RowOptimizer | None, exact: bool, partitions: int, admit_after: int,
-                 expire_after: int | None):
+                 optimizer: RowOptimizer | None, exactly_once: bool, partitions: int,
+                 admit_after: int, expire_after: int | None):
         if not isinstance(name, str) or not name.isprintable():
             raise Error(f"the name of a table must be a printable string, not {name!r}")
         self._name, self._adds = name, optimizer is None
@@ -58,7 +58,8 @@ class Table:
         self._number = engine.call(
             "table", name, self._rows or 0, self._dim,
             init_fields(init, name, self._rows, self._dim), optimizer_fields(optimizer, name),
-            whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT), bool(exact),
+            whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT),
+            bool(exactly_once),
             whole_number(admit_after, f"`admit_after` of `{name}`", 1, MAX_COUNT), lifetime)
 
     def __repr__(self) -> str:

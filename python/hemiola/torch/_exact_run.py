@@ -36,7 +36,7 @@ class ExactRun(Run):
     """A Run in which every node goes through every step of the job."""
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
-                 objects: Sequence[Any], seed: int, scheme: str | None = None,
+                 objects: Sequence[Any], seed: int, scheme: str,
                  precision: str | None = None, check_every: int = 32, sum_on_device: bool = True,
                  **options: Any) -> None:
         self._sums: StepSums | None = None
@@ -46,10 +46,9 @@ class ExactRun(Run):
 
         super().__init__(model, seed, scheme=scheme, **options)
         try:
-            if scheme and not self.averages:
-                raise Error(f"the scheme ({scheme!r}, unless the launcher's sync.scheme has "
-                            "replaced it) is for a model with a hemiola.torch.Embedding; choose "
-                            "'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
+            if scheme != "exact" and not self.averages:
+                raise Error(f"the scheme {scheme!r} is for a model with a hemiola.torch.Embedding; "
+                            "choose 'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
             replica = _replica_of(model, optimizers, objects) if self.averages else None
             rows = ExactRows(self, model) if embeddings_in(model) else None
             tensors = self._gradients.declarations + training_state.buffers.declarations

@@ -6,7 +6,7 @@ from typing import Any
 
 import torch
 
-from .._core import Error, launcher_setting_keys
+from .._core import Error, launcher_setting_texts
 from .._runtime.run import setting_texts
 from ._devices.choice import claim_devices_of
 from ._embeddings.modules import embeddings_in
@@ -21,9 +21,11 @@ from ._table_steps.run import TableRun
 _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every", "sum_on_device")
 
 
-def _settings_name_a_scheme(settings: Any) -> bool:
-    texts = setting_texts(settings) + os.environ.get("HEMIOLA_SETTINGS", "").split()
-    return "sync.scheme" in [text.partition("=")[0] for text in texts] + launcher_setting_keys()
+def _scheme_in_force(scheme: str | None, settings: Any) -> str:
+    """Settings replace the argument, and those of the launcher replace the script's."""
+    texts = [f"sync.scheme={scheme or 'exact'}", *setting_texts(settings),
+             *os.environ.get("HEMIOLA_SETTINGS", "").split(), *launcher_setting_texts()]
+    return dict(text.partition("=")[::2] for text in texts)["sync.scheme"]
 
 
 def join(model: torch.nn.Module,
@@ -81,11 +83,11 @@ def join(model: torch.nn.Module,
         warn_of_missing_schedulers(optimizers, [], "join(state=[...])", stacklevel=3)
     claim_devices_of(model)
 
-    scheme = None if scheme == "exact" else scheme
+    scheme = _scheme_in_force(scheme, options.get("settings"))
     has_embeddings = bool(embeddings_in(model))
     if has_embeddings:
         check_embeddings(model, objects, resumes=bool(options.get("resume")))
-    if not has_embeddings or not (scheme or _settings_name_a_scheme(options.get("settings"))):
+    if not has_embeddings or scheme == "exact":
         return ExactRun(model, optimizers, objects, seed, scheme, compress=compress, **options)
     for name in _OPTIONS_OF_EXACT_STEPS:
         if name in options:

@@ -62,7 +62,7 @@ struct StoredTable {
   // The optimizer that the state belongs to, such as "adagrad"; empty if updates are simply added.
   std::string optimizer = {};
   // As in JobTable (row_names.h). The stamps are the last of the state columns.
-  bool exact = false;
+  bool exactly_once = false;
   uint32_t stamp_columns = 0;
   // If the table stores a Run::replica(), its length, which may not fill the last row; otherwise 0.
   uint64_t replica_values = 0;
