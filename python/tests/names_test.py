@@ -12,7 +12,7 @@ from jobs import TIMEOUT_S
 
 PROGRAM = """
 import os, time, hemiola, local
-print("hello from", local.PLACE)
+print(f"hello from {local.PLACE}\\n", end="")  # one write, which no other line can split
 run = hemiola.join()
 for epoch in run.epochs():
     time.sleep(0.02)
