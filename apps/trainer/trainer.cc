@@ -193,19 +193,21 @@ struct NodeData {
     return bytes;
   }
 
-  // Changes a scheme that the user has left open, if `rotate` does not suit the data and replicas
-  // fit. Otherwise it can only warn.
+  // Changes a scheme that the user has left open, if `rotate` does not suit the data. Otherwise it
+  // can only warn. All nodes must decide alike, so the replicas have to fit any machine.
   bool switch_to_merge(const Preparation& node) {
+    constexpr uint64_t kMostReplicaBytes = 1 << 30;
     if (loaded.why_not_rotate.empty()) return false;
     const bool is_open = job.engine.scheme() == "rotate" && !job.engine.has_named("sync.scheme");
-    if (Job merged = is_open ? without(Avoided::rotation, job) : job;
-        merged.engine.merges() && merged.engine.replica_bytes(model_bytes()) <= node.memory_bytes) {
+    Job merged = is_open ? without(Avoided::rotation, job) : job;
+    const uint64_t room = std::min(kMostReplicaBytes, node.memory_bytes);
+    if (merged.engine.merges() && merged.engine.replica_bytes(model_bytes()) <= room) {
       job = std::move(merged);
       notes.why_scheme = ", because " + loaded.why_not_rotate;
       return true;
     }
-    if (node.first_node)
-      node.events->log(Level::warning, loaded.why_not_rotate + "; use fewer, or sync.scheme=merge");
+    const char* advice = "; use fewer, or sync.scheme=merge if each has room for the whole model";
+    if (node.first_node) node.events->log(Level::warning, loaded.why_not_rotate + advice);
     return false;
   }
 

@@ -87,8 +87,9 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
   engine.declare(all);
   engine.apply(given, all);
   SyncOptions& sync = engine.config_->sync;
-  sync.needs_exact_steps = sync.scheme && sync.scheme->exact;
-  if (!sync.scheme || sync.needs_exact_steps)
+  // A program may also take exact steps under the default, so both allow the same settings.
+  const bool is_exact = sync.scheme && sync.scheme->exact;
+  if (!sync.scheme || is_exact)
     sync.scheme = parse_scheme(engine.max_nodes() == 1 ? "shared" : "ssp(3)");
   if (!sync.averages() && !sync.scheme->rotate) {
     if (!given.find("sync.updates")) sync.updates = SyncOptions::Updates::locked;
@@ -97,6 +98,7 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
   }
   engine.complete({.has_partitions = true});
   refuse_unused(given, all);
+  sync.scheme->exact = is_exact;
   engine.record_values(all);
   return engine;
 }

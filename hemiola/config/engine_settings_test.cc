@@ -13,6 +13,7 @@ TEST(EngineSettings, A_program_gets_locked_updates_and_static_placement_by_defau
   EXPECT_EQ(parsed({}).text("sync.updates"), "locked");
   const EngineSettings four = parsed({"cluster.nodes=4"});
   EXPECT_EQ(four.scheme(), "ssp(3)");
+  EXPECT_EQ(parsed({"sync.scheme=exact"}).text("sync.scheme"), "exact");
   EXPECT_EQ(four.text("sync.updates"), "locked");
   EXPECT_EQ(four.text("sync.placement"), "static");
 }

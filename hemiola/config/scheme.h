@@ -18,7 +18,8 @@ struct Scheme {
   std::optional<AverageRule> average;
   // The scheme "rotate", which has no staleness bound.
   bool rotate = false;
-  bool exact = false;  // EngineSettings::parse() turns it into SyncOptions::needs_exact_steps
+  // The program must take exact steps, which ignore the other fields.
+  bool exact = false;
 
   std::string name() const;  // the value of the setting, as parse_scheme() reads it
 };

@@ -29,8 +29,6 @@ struct SyncOptions {
   // The replication factor. It defaults to 2 if nodes may be lost and !averages(), and else to 1.
   uint32_t copies = 0;
 
-  // sync.scheme was "exact". Exact steps ignore `scheme`, which then has its default.
-  bool needs_exact_steps = false;
   std::optional<SamplingRule> sampling;         // empty: see Sampling::rule_for()
   double cache_mb = 256;                        // per node
   bool strict = false;                          // two runs give the same result bit by bit

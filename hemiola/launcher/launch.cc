@@ -41,7 +41,7 @@ void explain_thread_count(const std::vector<std::string>& command, runtime::Node
                     "the number of nodes; set OMP_NUM_THREADS to use more");
 }
 
-// The default is modest, because the rows of `exact` tables grow with it.
+// The default is modest, because the rows of exactly-once tables grow with it.
 void make_room_for_joiners(ClusterOptions& cluster) {
   if (!cluster.survives_failures)
     throw Error("no machine can join a job with cluster.on_loss=end; leave out that or --listen");

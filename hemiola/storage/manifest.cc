@@ -55,7 +55,7 @@ void fields(F& f, StoredTable& v) {
     }
   }
   f.maybe("optimizer", v.optimizer, !v.optimizer.empty());
-  f.maybe("exact", v.exactly_once, v.exactly_once);
+  f.maybe("exact", v.exactly_once, v.exactly_once);  // as stored files have always called it
   f.maybe("stamp_columns", v.stamp_columns, v.stamp_columns > 0);
   f.maybe("replica_values", v.replica_values, v.replica_values > 0);
   f.maybe("kinds", v.kinds, !v.kinds.empty());

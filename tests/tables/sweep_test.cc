@@ -62,6 +62,8 @@ std::string violation_on_a_slow_link(uint64_t seed, Sabotage sabotage) {
 TEST(SweepBacklog, Reads_stay_fresh_enough_when_refreshes_give_way) {
   for (const uint64_t seed : seeds(12, 300))
     ASSERT_EQ(violation_on_a_slow_link(seed, Sabotage::none), "") << replay(seed);
+  // Here a suspension begins between the answers to two pulls of the same row.
+  EXPECT_EQ(violation_on_a_slow_link(77, Sabotage::none), "");
   int caught = 0;
   for (uint64_t seed = 1; seed <= 8; ++seed)
     caught += !violation_on_a_slow_link(seed, Sabotage::unsubscribed_late).empty();

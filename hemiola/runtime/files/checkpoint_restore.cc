@@ -53,10 +53,10 @@ void require_same_way_of_training(const Manifest& manifest, const Declarations& 
       was_exact == declared.has_exact_tables())
     return;
   throw Error(
-      fmt::format("{} was written under the scheme {}; resume it with {}, or start from that "
-                  "run's saved model with --resume RUN/model",
-                  path, shown(manifest.scheme),
-                  was_exact ? "no sync.scheme" : "that as sync.scheme"),
+      fmt::format(
+          "{} was written under the scheme {}; resume it with that as sync.scheme, or start "
+          "from that run's saved model with --resume RUN/model",
+          path, shown(manifest.scheme)),
       ErrorCode::incompatible);
 }
 

@@ -402,7 +402,7 @@ void Declarations::close_exact_tables() {
   for (const NamedSetting& setting : config_.named) {
     const std::string& key = setting.key;
     const bool applies =
-        key == "sync.copies" || (key == "sync.scheme" && config_.sync.needs_exact_steps) ||
+        key == "sync.copies" || (key == "sync.scheme" && config_.sync.scheme->exact) ||
         (key == "sync.sampling" && config_.sync.sampling->kind == SamplingRule::Kind::independent);
     if (applies || !(key == "sync.scheme" || key == "sync.strict" || is_table_setting(key)))
       continue;
@@ -429,11 +429,10 @@ void Declarations::close_exact_tables() {
 }
 
 void Declarations::close() {
-  if (config_.sync.needs_exact_steps && !exact_steps_) {
+  if (config_.sync.scheme->exact && !exact_steps_) {
     throw Error(
         "the scheme is \"exact\", but the program takes no exact steps; use hemiola.torch.join() "
-        "or "
-        "Run::exact_steps(), or choose a scheme such as ssp(3)");
+        "or Run::exact_steps(), or choose a scheme such as ssp(3)");
   }
   if (has_exact_tables()) {
     close_exact_tables();

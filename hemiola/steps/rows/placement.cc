@@ -10,7 +10,9 @@ namespace hemiola::steps {
 namespace {
 
 // Shares of a node's room. It takes a partition's only copy as long as that fits at all.
-constexpr double kFollowsSpeedUpTo = 0.5, kTakesCopiesUpTo = 0.85, kDropsCopiesFrom = 0.95;
+constexpr double kTakesCopiesUpTo = 0.85, kDropsCopiesFrom = 0.95;
+// A share of its limit, which unlike its room does not fluctuate.
+constexpr double kFollowsSpeedUpTo = 1.0 / 3;
 
 bool stays(const HolderFleet& fleet, uint32_t node) {
   return node != kNobody && !fleet.nodes[node].is_leaving;
@@ -83,8 +85,9 @@ class MovePlanner {
     }
     const std::vector<double> by_memory = shares(fleet_, memory, most);
     for (uint32_t n = 0; n < nodes_.size(); ++n) {
-      most[n] = std::min(std::max(by_memory[n], kFollowsSpeedUpTo * capacity_of(n)),
-                         kTakesCopiesUpTo * capacity_of(n));
+      const double for_speed =
+          kFollowsSpeedUpTo * memory[n] / std::max(fleet_.partition_bytes, 1.0);
+      most[n] = std::min(std::max(by_memory[n], for_speed), kTakesCopiesUpTo * capacity_of(n));
     }
     const std::vector<double> by_speed = shares(fleet_, speeds, most);
     for (uint32_t n = 0; n < nodes_.size(); ++n) nodes_[n].quota = by_speed[n];

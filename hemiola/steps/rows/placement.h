@@ -3,8 +3,8 @@
 // 1. Each partition has a holder that is not leaving.
 // 2. It has a second one in another failure domain, if the job wants two copies and memory allows.
 //    A node that is almost full drops partitions that have another holder.
-// 3. The nodes hold shares in proportion to their speeds. Tables may grow, so a node that is half
-//    full holds no more than its share of all memory.
+// 3. The nodes hold shares in proportion to their speeds. Tables may grow, so a node gets more
+//    than its share of all memory only until a third of its own is full.
 #pragma once
 
 #include <cstdint>

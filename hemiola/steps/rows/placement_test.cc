@@ -24,7 +24,7 @@ double load_of(uint32_t node, const std::vector<Holders>& holders) {
 }
 
 TEST(RowPlacement, Shares_follow_the_speeds_but_no_machine_holds_a_partition_twice) {
-  HolderFleet fleet = fleet_of({{0, 3000}, {1, 4000}, {2, 9000}});
+  HolderFleet fleet = fleet_of({{0, 4000}, {1, 5000}, {2, 9000}});
   auto holders = settled(fleet, RowPlan{}.holders);
   EXPECT_NEAR(load_of(0, holders), 683, 3);
   fleet.nodes[0].speed = 4, fleet.nodes[1].speed = 2;
@@ -37,8 +37,8 @@ TEST(RowPlacement, Shares_follow_the_speeds_but_no_machine_holds_a_partition_twi
   EXPECT_NEAR(load_of(3, skewed), 512, 3);
 }
 
-TEST(RowPlacement, A_fast_node_exceeds_its_share_of_the_memory_only_until_it_is_half_full) {
-  for (const auto& [others, expected] : {std::pair{4000u, 300}, {1000u, 341}}) {
+TEST(RowPlacement, A_fast_node_exceeds_its_share_of_the_memory_only_until_a_third_is_full) {
+  for (const auto& [others, expected] : {std::pair{4000u, 200}, {1000u, 341}}) {
     HolderFleet fleet = fleet_of({{0, 600}, {1, others}, {2, others}, {3, others}});
     fleet.nodes[0].speed = 10;
     EXPECT_NEAR(load_of(0, settled(fleet, RowPlan{}.holders)), expected, 3);

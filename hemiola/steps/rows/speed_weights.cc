@@ -28,7 +28,7 @@ bool SpeedWeights::update(std::span<const double> micro_batch_seconds, Instant n
                             (now - node.since).seconds() >= kSeconds * node.patience;
     if (!is_lasting && !have_lasted) continue;
     node = {.weight = node.weight * std::exp(node.deviations / node.steps),
-            .patience = 2 * node.patience};
+            .patience = have_lasted ? 1 : 2 * node.patience};
     has_changed = true;
   }
   return has_changed;

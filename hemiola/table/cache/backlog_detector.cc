@@ -18,6 +18,8 @@ void BacklogDetector::tick(Instant now) {
     --suspended_windows_;
   } else if (start && 3 * held_up.ns > (now - *start).ns) {
     suspended_windows_ = std::exchange(next_suspension_, 2 * next_suspension_);
+  } else if (next_suspension_ > kShortestSuspension) {
+    --next_suspension_;
   }
 }
 

@@ -23,14 +23,15 @@ class BacklogDetector {
 
  private:
   static constexpr uint32_t kClocksPerWindow = 4;
+  // In windows. Only new subscriptions can show that the links have recovered. Each try costs a
+  // window, so suspensions are much longer than that, and double while the trouble lasts.
+  static constexpr uint64_t kShortestSuspension = 32;
 
   const uint32_t ticks_per_window_;
   uint32_t ticks_ = 0;
   std::optional<Instant> window_start_, held_up_since_;
   Duration held_up_;  // in this window
-  // Only new subscriptions can show that the links have recovered. Each try costs a window, so
-  // suspensions are much longer than that, and double.
-  uint64_t suspended_windows_ = 0, next_suspension_ = 32;
+  uint64_t suspended_windows_ = 0, next_suspension_ = kShortestSuspension;
 };
 
 }  // namespace hemiola::table

@@ -150,13 +150,17 @@ bool RowFetcher::on_rows(NodeId owner, const RowsHead& head, std::span<const std
 
 void RowFetcher::unsubscribe(NodeId owner, std::span<const uint32_t> slots, Clock complete) {
   for (const uint32_t slot : slots) {
-    if (slot != RowCache::kNoSlot && cache_.entry(slot).is_subscribed())
-      evictor_.unsubscribe(slot, complete);
+    if (slot == RowCache::kNoSlot) continue;
+    // The answer to a pull in flight would renew a subscription that the owner then ends.
+    const CacheEntry& copy = cache_.entry(slot);
+    if (copy.is_subscribed() && copy.pulls_in_flight == 0) evictor_.unsubscribe(slot, complete);
   }
   evictor_.notify_owners();
   wake_workers(owner);
   for (const auto& [call, awaited] : waiting_[owner.value]) {
-    for (const uint32_t slot : awaited) request_unless_due(slot, *call);
+    for (const uint32_t slot : awaited) {
+      if (cache_.entry(slot).pulls_in_flight == 0) request_unless_due(slot, *call);
+    }
     send_pulls(call->needed);
   }
 }
