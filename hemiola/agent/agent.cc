@@ -344,7 +344,7 @@ class Agent {
   // If this machine becomes the launcher, others may name it, and so trust what it has kept.
   void on(SavedAttempt& attempt) {
     if (!is_attached_) return;
-    attempt.startup = as_text(encode(permitted(attempt.startup)));
+    attempt.startup = encode_as_text(permitted(attempt.startup));
     workspace_->keep(attempt);
   }
 

@@ -24,7 +24,7 @@ void MembershipServer::serve(const std::function<void(MembershipFrame)>& on_prop
 
 // A node whose socket is full is suspended, and connects again when it continues.
 void MembershipServer::publish(const Membership& membership) {
-  if (as_text(encode_membership(membership)) == as_text(encode_membership(membership_))) return;
+  if (encode_as_text(membership) == encode_as_text(membership_)) return;
   membership_ = membership;
   clients_.remove_if([this](const Client& client) { return !send_to(client); });
 }

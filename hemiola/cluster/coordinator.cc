@@ -22,21 +22,21 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   const NodeId from = message.from;
   const Bytes& body = message.body;
   if (message.kind == Kind::join) {
-    if (const auto join = Join::decode(body)) return on_join(from, *join, now, out);
+    if (const auto join = decode_join(body)) return on_join(from, *join, now, out);
     return out.log(Level::warning, name_of(from) + " sent an unreadable request to join");
   }
   const bool known = wants_to_join(from) || membership_.has(from);
   if (message.kind == Kind::failed) {
-    const auto failed = Failed::decode(body);
+    const auto failed = try_decode<Failed>(body);
     // A node may fail before it has joined, for example while it loads its data.
     if (failed && (known || failed->what == Failed::What::worker)) {
       return on_failed(*failed, from, now, out);
     }
   } else if (message.kind == Kind::ask_leave) {
-    const auto ask = AskLeave::decode(body);
+    const auto ask = try_decode<AskLeave>(body);
     if (ask && (known || from == options_.self)) return on_ask_leave(from, *ask, now, out);
   } else if (message.kind == Kind::finished) {
-    const auto finished = Finished::decode(body);
+    const auto finished = try_decode<Finished>(body);
     if (finished && known) return on_finished(from, finished->worker, now, out);
   }
   if (!known || (phase_ != Phase::connecting && phase_ != Phase::running)) return;
@@ -53,12 +53,12 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
   const NodeId from = message.from;
   switch (message.kind) {
     case Kind::ready: {
-      const auto ready = Ready::decode(message.body);
+      const auto ready = try_decode<Ready>(message.body);
       if (ready) on_ready(from, *ready, now, out);
       return ready.has_value();
     }
     case Kind::want_block: {
-      const auto want = WantBlock::decode(message.body);
+      const auto want = try_decode<WantBlock>(message.body);
       if (!want || !owns(from, want->worker)) return false;
       if (const auto other = work_.on_want_block(*want, now, out)) {
         on_other_data(other->node, other->error, now, out);
@@ -66,7 +66,7 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
       return true;
     }
     case Kind::reduce_part: {
-      auto part = ReducePart::decode(message.body);
+      auto part = try_decode<ReducePart>(message.body);
       if (!part || !owns(from, part->worker) || !work_.covers(*part)) return false;
       const WorkerId worker = part->worker;
       const std::string error = work_.on_reduce_part(std::move(*part), now, out);
@@ -74,7 +74,7 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
       return true;
     }
     case Kind::link_measured: {
-      const auto measured = LinkMeasured::decode(message.body);
+      const auto measured = try_decode<LinkMeasured>(message.body);
       if (measured) standbys_.on_link_measured(from, *measured, now);
       return measured.has_value();
     }
@@ -162,7 +162,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
 // may exit.
 void Coordinator::send_start(Instant now, Outbox& out) {
   const Bytes start =
-      Start{.progress_log = work_.log(), .needs_leaving_nodes = !need_leavers_.empty()}.encode();
+      encode(Start{.progress_log = work_.log(), .needs_leaving_nodes = !need_leavers_.empty()});
   for (size_t i = 0; i < membership_.participants(); ++i) {
     out.send(membership_.participant(i).node, Kind::start, start);
   }
@@ -198,7 +198,7 @@ void Coordinator::refuse_different_members(NodeId last_ready, Instant now, Outbo
     if (!membership_.begun && member.domain.machine == options_.domain.machine)
       return end(Result::failed, refused->reason, now, out, ErrorCode::disputed);
     ready_.erase(member.node);  // so work does not start under this membership
-    out.send(member.node, Kind::end, refused->encode());
+    out.send(member.node, Kind::end, encode(*refused));
     remove(member.node, refused->reason, now, out, Result::failed, ErrorCode::differs);
   }
 }
@@ -327,7 +327,7 @@ void Coordinator::end(Result result, const std::string& reason, Instant now, Out
   phase_since_ = now;
   const bool ok = result == Result::succeeded;
   const bool early = ok ? !shutdown_reason_.empty() : result == Result::retryable;
-  end_message_ = End{ok, 0, reason, early, code}.encode();
+  end_message_ = encode(End{ok, 0, reason, early, code});
   std::set<NodeId> recipients;
   for (const auto& [node, join] : planner_.joining()) recipients.insert(node);
   for (size_t i = 0; i < membership_.participants(); ++i)

@@ -37,11 +37,11 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   if (why) {
     out.log(Level::warning, "refused: " + *why);
     return out.send(from, Kind::end,
-                    End{false, join.instance, *why, false, ErrorCode::invalid_input}.encode());
+                    encode(End{false, join.instance, *why, false, ErrorCode::invalid_input}));
   }
   if (const std::optional<End> refused = refusal_of(join.as_member(), join.data, out)) {
     out.log(Level::info, "refused: " + refused->reason);  // the launcher reports it
-    return out.send(from, Kind::end, refused->encode());
+    return out.send(from, Kind::end, encode(*refused));
   }
   planner_.add_joining(from, join);
   const std::string arrival =

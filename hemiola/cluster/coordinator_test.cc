@@ -25,7 +25,8 @@ class CoordinatorTest : public testing::Test {
     std::vector<std::string> all;
     std::optional<Membership> membership;
     for (const auto& s : out_.sends) {
-      if (s.kind == Kind::membership && s.to == NodeId{0}) membership = decode_membership(s.body);
+      if (s.kind == Kind::membership && s.to == NodeId{0})
+        membership = try_decode<Membership>(s.body);
       all.push_back(std::to_string(s.to.value) + ": " + describe(s.kind, s.body));
     }
     if (!out_.proposals.empty()) all.emplace_back("store: membership");
@@ -44,14 +45,14 @@ class CoordinatorTest : public testing::Test {
     Join join;
     join.rank = NodeId{node}, join.nodes = 2, join.workers = 1, join.instance = instance;
     join.address = "tcp:x" + std::to_string(instance) + ":1";
-    return deliver(node, Kind::join, join.encode());
+    return deliver(node, Kind::join, encode(join));
   }
 
   void start_job() {
     join(0, 1);
     join(1, 2);
-    deliver(0, Kind::ready, Ready{}.encode());
-    deliver(1, Kind::ready, Ready{}.encode());
+    deliver(0, Kind::ready, encode(Ready{}));
+    deliver(1, Kind::ready, encode(Ready{}));
   }
 
   using Lines = std::vector<std::string>;
@@ -88,15 +89,15 @@ TEST_F(CoordinatorTest, A_spare_node_does_not_take_the_place_of_one_that_has_yet
 TEST_F(CoordinatorTest, Work_starts_only_when_all_nodes_are_ready) {
   join(0, 1);
   EXPECT_EQ(join(1, 2).size(), 2u);  // the membership, to both
-  EXPECT_EQ(deliver(1, Kind::ready, Ready{}.encode()), Lines{});
-  EXPECT_EQ(deliver(1, Kind::ready, Ready{}.encode()), Lines{});
-  EXPECT_EQ(deliver(0, Kind::ready, Ready{}.encode()), (Lines{"0: start", "1: start"}));
+  EXPECT_EQ(deliver(1, Kind::ready, encode(Ready{})), Lines{});
+  EXPECT_EQ(deliver(1, Kind::ready, encode(Ready{})), Lines{});
+  EXPECT_EQ(deliver(0, Kind::ready, encode(Ready{})), (Lines{"0: start", "1: start"}));
 }
 
 TEST_F(CoordinatorTest, A_node_that_never_gets_ready_is_named_when_the_job_fails) {
   join(0, 1);
   join(1, 2);
-  deliver(0, Kind::ready, Ready{}.encode());
+  deliver(0, Kind::ready, encode(Ready{}));
   now_ = now_ + seconds(61);
   coordinator_.on_tick(now_, out_);
   EXPECT_EQ(take_sent(),
@@ -105,7 +106,7 @@ TEST_F(CoordinatorTest, A_node_that_never_gets_ready_is_named_when_the_job_fails
 
 TEST_F(CoordinatorTest, Reporting_the_end_of_a_worker_of_another_node_fails_the_job) {
   start_job();
-  EXPECT_EQ(deliver(1, Kind::finished, Finished{WorkerId{0}}.encode()),
+  EXPECT_EQ(deliver(1, Kind::finished, encode(Finished{WorkerId{0}})),
             Lines{"1: end failed: node 1 sent a completion message for another node's worker"});
 }
 
@@ -117,23 +118,23 @@ TEST_F(CoordinatorTest, An_unreadable_message_ends_the_job) {
 
 TEST_F(CoordinatorTest, Messages_from_nodes_that_have_not_joined_are_ignored) {
   join(0, 1);
-  EXPECT_EQ(deliver(7, Kind::ready, Ready{}.encode()), Lines{});
+  EXPECT_EQ(deliver(7, Kind::ready, encode(Ready{})), Lines{});
   EXPECT_EQ(deliver(1, Kind::join, Bytes::copy_of("abc")), Lines{});
-  EXPECT_EQ(deliver(1, Kind::failed, Failed{Failed::What::lost, 0, "x"}.encode()), Lines{});
+  EXPECT_EQ(deliver(1, Kind::failed, encode(Failed{Failed::What::lost, 0, "x"})), Lines{});
 }
 
 TEST_F(CoordinatorTest, The_first_failure_is_reported_as_the_reason_for_the_end) {
   start_job();
-  EXPECT_EQ(deliver(1, Kind::failed, Failed{Failed::What::worker, 1, "first"}.encode()),
+  EXPECT_EQ(deliver(1, Kind::failed, encode(Failed{Failed::What::worker, 1, "first"})),
             Lines{"1: end failed: node 1, worker 1: first"});
-  EXPECT_EQ(deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "second"}.encode()), Lines{});
-  EXPECT_EQ(deliver(1, Kind::finished, Finished{kNoWorker}.encode()),
+  EXPECT_EQ(deliver(0, Kind::failed, encode(Failed{Failed::What::worker, 0, "second"})), Lines{});
+  EXPECT_EQ(deliver(1, Kind::finished, encode(Finished{kNoWorker})),
             Lines{"0: end failed: node 1, worker 1: first"});
 }
 
 TEST_F(CoordinatorTest, The_leader_ends_after_a_second_if_a_node_does_not_confirm_the_end) {
   start_job();
-  deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
+  deliver(0, Kind::failed, encode(Failed{Failed::What::worker, 0, "x"}));
   now_ = now_ + milliseconds(900);
   coordinator_.on_tick(now_, out_);
   EXPECT_EQ(take_sent(),
@@ -146,12 +147,12 @@ TEST_F(CoordinatorTest, The_leader_ends_after_a_second_if_a_node_does_not_confir
 // A membership store may confirm the first membership only after the job has ended.
 TEST_F(CoordinatorTest, A_coordinator_that_has_ended_the_job_does_not_lead_it_again) {
   start_job();
-  deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
+  deliver(0, Kind::failed, encode(Failed{Failed::What::worker, 0, "x"}));
   const Membership membership{
       Generation{1}, {{NodeId{0}, "a", 1, WorkerId{0}, 1}, {NodeId{1}, "b", 1, WorkerId{1}, 2}}};
   coordinator_.lead(membership, {}, now_, now_, out_);
   EXPECT_EQ(take_sent(), Lines{});
-  EXPECT_EQ(deliver(1, Kind::finished, Finished{kNoWorker}.encode()),
+  EXPECT_EQ(deliver(1, Kind::finished, encode(Finished{kNoWorker})),
             Lines{"0: end failed: node 0, worker 0: x"});
 }
 
@@ -172,7 +173,7 @@ class ElasticJobTest : public CoordinatorTest {
     Join join;
     join.rank = NodeId{node}, join.nodes = 3, join.workers = 1, join.instance = instance;
     join.address = "tcp:x" + std::to_string(instance) + ":1";
-    send(node, Kind::join, join.encode());
+    send(node, Kind::join, encode(join));
   }
   void send(uint32_t node, Kind kind, Bytes body) {
     coordinator_.on_message({NodeId{node}, NodeId{0}, Generation{1}, kind, std::move(body)}, now_,
@@ -190,7 +191,8 @@ class ElasticJobTest : public CoordinatorTest {
   std::string accept() {
     Membership membership;
     for (const auto& s : out_.sends) {
-      if (s.kind == Kind::membership && s.to == NodeId{0}) membership = *decode_membership(s.body);
+      if (s.kind == Kind::membership && s.to == NodeId{0})
+        membership = *try_decode<Membership>(s.body);
     }
     if (!out_.proposals.empty()) membership = out_.proposals.back().membership;
     if (membership.members.empty()) return "";
@@ -207,7 +209,7 @@ class ElasticJobTest : public CoordinatorTest {
     Ready ready;  // its history shows that work has already begun
     ready.progress_log.history().begun(Membership{Generation{1}, {{NodeId{0}, "", 1, {}, 10}}}, 0,
                                        0, {});
-    for (const uint32_t n : nodes) send(n, Kind::ready, ready.encode());
+    for (const uint32_t n : nodes) send(n, Kind::ready, encode(ready));
   }
   bool ended() const {
     for (const auto& s : out_.sends) {
@@ -243,18 +245,18 @@ TEST_F(ElasticJobTest, Rows_that_were_reset_end_the_job_unless_that_is_allowed) 
     options_.allow_row_reset = allowed;
     if (!allowed) lose(2);
     accept();
-    send(0, Kind::ready, Ready{.rows = {.initial = 5}}.encode());
+    send(0, Kind::ready, encode(Ready{.rows = {.initial = 5}}));
     all_ready({1, 2});
     EXPECT_EQ(ended(), !allowed);
   }
-  const auto end = End::decode(out_.sends.back().body);
+  const auto end = try_decode<End>(out_.sends.back().body);
   EXPECT_EQ(exit_status({.ok = end->ok, .early = end->early}), kRetryStatus);
 }
 
 TEST_F(ElasticJobTest, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
   options_.min_nodes = 2;
   start();
-  send(1, Kind::ask_leave, AskLeave{.may_wait = true}.encode());
+  send(1, Kind::ask_leave, encode(AskLeave{.may_wait = true}));
   lose(2);
   EXPECT_EQ(accept(), "0.10 1.11");
   all_ready({0, 1});
@@ -272,7 +274,7 @@ TEST_F(ElasticJobTest, A_node_leaves_only_after_all_members_have_been_heard_sinc
   start();
   const Instant before = now_;
   now_ = now_ + milliseconds(1);
-  send(0, Kind::ask_leave, AskLeave{}.encode());
+  send(0, Kind::ask_leave, encode(AskLeave{}));
   coordinator_.on_tick(now_ + seconds(1), out_, before);
   EXPECT_EQ(accept(), "");
   wait(seconds(1));
@@ -282,12 +284,12 @@ TEST_F(ElasticJobTest, A_node_leaves_only_after_all_members_have_been_heard_sinc
 TEST_F(ElasticJobTest, A_postponed_request_to_leave_does_not_hasten_a_later_one) {
   options_.min_nodes = 3;
   start();
-  send(1, Kind::ask_leave, AskLeave{.may_wait = true}.encode());
+  send(1, Kind::ask_leave, encode(AskLeave{.may_wait = true}));
   wait(seconds(5));
   options_.min_nodes = 2;
   const Instant all_heard = now_;
   now_ = now_ + milliseconds(1);
-  send(0, Kind::ask_leave, AskLeave{}.encode());
+  send(0, Kind::ask_leave, encode(AskLeave{}));
   coordinator_.on_tick(now_ + seconds(1), out_, all_heard);
   EXPECT_EQ(accept(), "");
   wait(seconds(1));
@@ -296,21 +298,21 @@ TEST_F(ElasticJobTest, A_postponed_request_to_leave_does_not_hasten_a_later_one)
 
 TEST_F(ElasticJobTest, A_leaving_node_is_released_if_it_is_no_longer_needed_before_all_are_ready) {
   start();
-  send(2, Kind::ask_leave, AskLeave{}.encode());
+  send(2, Kind::ask_leave, encode(AskLeave{}));
   wait(seconds(1));
   ASSERT_EQ(accept(), "0.10 1.11");
-  send(1, Kind::ready, Ready{.needs_leaving_nodes = true}.encode());
-  send(1, Kind::ready, Ready{}.encode());
+  send(1, Kind::ready, encode(Ready{.needs_leaving_nodes = true}));
+  send(1, Kind::ready, encode(Ready{}));
   all_ready({0, 2});
   const auto start = std::ranges::find(out_.sends, Kind::start, [](auto& s) { return s.kind; });
   ASSERT_NE(start, out_.sends.end());
-  EXPECT_FALSE(Start::decode(start->body)->needs_leaving_nodes);
+  EXPECT_FALSE(try_decode<Start>(start->body)->needs_leaving_nodes);
 }
 
 TEST_F(ElasticJobTest, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_stay) {
   options_.min_nodes = 3;
   start();
-  send(1, Kind::ask_leave, AskLeave{}.encode());
+  send(1, Kind::ask_leave, encode(AskLeave{}));
   wait(seconds(1));
   EXPECT_TRUE(coordinator_.status(now_).shutting_down);
 }
@@ -318,7 +320,7 @@ TEST_F(ElasticJobTest, A_node_that_is_being_preempted_ends_the_job_if_too_few_wo
 TEST_F(ElasticJobTest, A_sum_is_not_completed_with_a_node_whose_messages_may_have_been_lost) {
   start();
   const auto completes_sum = [&](uint32_t node) {
-    send(node, Kind::reduce_part, ReducePart{WorkerId{node}, 0, 0, {1.0}, false}.encode());
+    send(node, Kind::reduce_part, encode(ReducePart{WorkerId{node}, 0, 0, {1.0}, false}));
     return std::any_of(out_.sends.begin(), out_.sends.end(),
                        [](const auto& s) { return s.kind == Kind::reduce_sum; });
   };

@@ -39,19 +39,19 @@ const char* name_of_level(Level level) {
 std::string describe(Kind kind, const Bytes& body) {
   switch (kind) {
     case Kind::join: {
-      const auto m = Join::decode(body).value();
+      const auto m = decode_join(body).value();
       return "join " + number(m.workers) + " workers at " + m.address;
     }
     case Kind::membership:
-      return "membership " + text(decode_membership(body).value());
+      return "membership " + text(try_decode<Membership>(body).value());
     case Kind::ready:
       return "ready";
     case Kind::start:
       return "start";
     case Kind::heartbeat:
-      return "heartbeat " + std::to_string(Heartbeat::decode(body).value().number);
+      return "heartbeat " + std::to_string(try_decode<Heartbeat>(body).value().number);
     case Kind::failed: {
-      const auto m = Failed::decode(body).value();
+      const auto m = try_decode<Failed>(body).value();
       constexpr const char* kWhat[] = {"worker",      "lost",    "silent",
                                        "unreachable", "invalid", "node_only"};
       static_assert(std::size(kWhat) == static_cast<size_t>(Failed::What::node_only) + 1);
@@ -59,42 +59,42 @@ std::string describe(Kind kind, const Bytes& body) {
              (m.subject == kNoWorker.value ? "none" : number(m.subject)) + ": " + m.text;
     }
     case Kind::finished: {
-      const auto m = Finished::decode(body).value();
+      const auto m = try_decode<Finished>(body).value();
       return m.worker == kNoWorker ? "finished node" : "finished worker " + number(m.worker.value);
     }
     case Kind::end: {
-      const auto m = End::decode(body).value();
+      const auto m = try_decode<End>(body).value();
       return std::string(m.instance ? "end refused: "
                          : m.ok     ? "end ok: "
                                     : "end failed: ") +
              m.reason;
     }
     case Kind::want_block: {
-      const auto m = WantBlock::decode(body).value();
+      const auto m = try_decode<WantBlock>(body).value();
       return "want_block worker " + number(m.worker.value) + " pass " + number(m.pass);
     }
     case Kind::give_block: {
-      const auto m = GiveBlock::decode(body).value();
+      const auto m = try_decode<GiveBlock>(body).value();
       return "give_block worker " + number(m.worker.value) + " pass " + number(m.pass) + ": " +
              (!m.blocks.empty()   ? "block " + number(m.blocks[0])
               : m.blocks_withheld ? "none: the job is shutting down"
                                   : "none");
     }
     case Kind::reduce_part: {
-      const auto m = ReducePart::decode(body).value();
+      const auto m = try_decode<ReducePart>(body).value();
       return "reduce_part " + number(m.round) + " worker " + number(m.worker.value) + ":" +
              text(m.values) + (m.blocks_withheld ? " blocks withheld" : "");
     }
     case Kind::ask_leave:
-      return AskLeave::decode(body)->whole_job ? "ask_leave whole job" : "ask_leave";
+      return try_decode<AskLeave>(body)->whole_job ? "ask_leave whole job" : "ask_leave";
     case Kind::blocks_done: {
-      const auto m = BlocksDone::decode(body).value();
+      const auto m = try_decode<BlocksDone>(body).value();
       std::string all;
       for (const BlockDone& b : m.blocks) all += " " + number(b.block);
       return "blocks_done pass " + number(m.pass) + ":" + all;
     }
     case Kind::reduce_sum: {
-      const auto m = ReduceSum::decode(body).value();
+      const auto m = try_decode<ReduceSum>(body).value();
       return "reduce_sum " + number(m.round) + ":" + text(m.totals.reduced) +
              (m.closes ? " closes pass " + number(*m.closes) : "") +
              (m.shutting_down ? " shutting down" : "");
@@ -118,7 +118,7 @@ void Harness::note(const std::string& line) {
 
 std::string Invariants::membership_adopted(NodeId node, const Membership& membership) {
   informed_.insert(node);
-  const Bytes bytes = encode_membership(membership);
+  const Bytes bytes = encode(membership);
   const auto [at, first] = memberships_.emplace(membership.generation, bytes);
   const bool same = at->second.size() == bytes.size() &&
                     std::equal(bytes.data(), bytes.data() + bytes.size(), at->second.data());
@@ -128,7 +128,7 @@ std::string Invariants::membership_adopted(NodeId node, const Membership& member
 std::string Invariants::started(NodeId node, size_t links, bool on_demand) {
   if (memberships_.size() != 1)
     return "the job started with " + std::to_string(memberships_.size()) + " memberships";
-  const size_t nodes = decode_membership(memberships_.begin()->second)->nodes();
+  const size_t nodes = try_decode<Membership>(memberships_.begin()->second)->nodes();
   if (informed_.size() != nodes) return "the job started before all nodes had the membership";
   if (on_demand ? links == 0 : links + 1 != nodes)
     return name_of(node) + " started without connections to all its peers";

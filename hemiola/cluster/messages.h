@@ -5,8 +5,7 @@
 // BlocksDone, ReducePart and Finished, until a new membership repeats the cycle or End ends the
 // job.
 //
-// decode() returns nullopt unless the bytes are exactly one message of that type. It checks only
-// the form; the receiver must check that the content makes sense.
+// Decoding checks only the form; the receiver must check that the content makes sense.
 #pragma once
 
 #include <optional>
@@ -15,6 +14,7 @@
 
 #include "hemiola/cluster/accounts.h"
 #include "hemiola/cluster/work/progress_log.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/core/fingerprints.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/core/memory/bytes.h"
@@ -34,6 +34,8 @@ struct DataFingerprint {
   Fingerprints fingerprints = {};
   // As lines "key = value", so that a refusal can name what differs. It may be left out.
   std::string declarations = {};
+
+  auto fields() { return std::tie(digest, examples, state_machines, fingerprints, declarations); }
 };
 
 // node → leader: a request to join.
@@ -55,13 +57,21 @@ struct Join {
   Duration waits_for_others = {};  // see StartGate; 0 for ClusterOptions::join_timeout
 
   Member as_member() const { return {rank, address, workers, {}, instance, domain, is_launchers}; }
-  Bytes encode() const;
-  // The version and the instance come first in every version of the protocol. If the sender has
-  // another version, only these two are read.
-  static std::optional<Join> decode(const Bytes& body);
+  auto fields() {
+    return std::tie(version, instance, rank, nodes, workers, address, job_summary, is_loading_data,
+                    data, domain, is_launchers, restored_routes, waits_for_others);
+  }
 };
 
-// leader → all: the membership, as encode_membership() writes it (core/membership.h).
+// The version and the instance come first in every version of the protocol. If the sender has
+// another version, only these two are read.
+inline std::optional<Join> decode_join(const Bytes& body) {
+  Reader in(body);
+  const Join header{.version = in.get<uint16_t>(), .instance = in.get<uint64_t>()};
+  return in.ok() && header.version != kWireVersion ? header : try_decode<Join>(body);
+}
+
+// leader → all: a Membership (core/membership.h).
 
 // node → leader: the node has its links and its parameters. `blocks_reassigned` counts the blocks
 // that its workers left unfinished at the membership change.
@@ -74,8 +84,9 @@ struct Ready {
   // Rows are still being copied from leaving nodes. The message is repeated when they have arrived.
   bool needs_leaving_nodes = false;
 
-  Bytes encode() const;
-  static std::optional<Ready> decode(const Bytes& body);
+  auto fields() {
+    return std::tie(progress_log, blocks_reassigned, rows, data, needs_leaving_nodes);
+  }
 };
 using Start = Ready;
 
@@ -117,8 +128,10 @@ struct Heartbeat {
   HangLimits hang_limits;
   std::vector<Debt> debts;  // from the leader
 
-  Bytes encode() const;
-  static std::optional<Heartbeat> decode(const Bytes& body);
+  auto fields() {
+    return std::tie(number, elapsed, instance, shutting_down, links, roll_call, answers, alert,
+                    opens_all_links, awaited_sum, activities, hang_limits, debts);
+  }
 };
 
 // node → leader: reports that a worker, a node or a link has failed, which may end the job.
@@ -140,8 +153,8 @@ struct Failed {
 
   bool of_worker() const { return what == What::worker || what == What::node_only; }
 
-  Bytes encode() const;
-  static std::optional<Failed> decode(const Bytes& body);
+  auto fields() { return std::tie(what, subject, text, code); }
+  bool is_valid() const { return what <= What::node_only; }
 };
 
 // node → leader: this worker has finished all its work. If `worker` is kNoWorker, the node instead
@@ -149,8 +162,7 @@ struct Failed {
 struct Finished {
   WorkerId worker;
 
-  Bytes encode() const;
-  static std::optional<Finished> decode(const Bytes& body);
+  auto fields() { return std::tie(worker); }
 };
 
 // leader → node: the job is over. If `instance` is not 0, the message instead refuses the Join of
@@ -163,8 +175,7 @@ struct End {
   ErrorCode code = ErrorCode::job_failed;  // the cause, unless `ok`
   Fingerprints expected_code = {};         // the leader's, if it refuses a process for its code
 
-  Bytes encode() const;
-  static std::optional<End> decode(const Bytes& body);
+  auto fields() { return std::tie(ok, instance, reason, early, code, expected_code); }
 };
 
 // node → leader and the second node in the membership: these blocks of the pass are finished. The
@@ -173,8 +184,7 @@ struct BlocksDone {
   uint32_t pass = 0;
   std::vector<BlockDone> blocks;
 
-  Bytes encode() const;
-  static std::optional<BlocksDone> decode(const Bytes& body);
+  auto fields() { return std::tie(pass, blocks); }
 };
 
 // node → leader: the node has been asked to leave, or to end the whole job.
@@ -184,16 +194,14 @@ struct AskLeave {
   bool may_wait = false;
   bool hangs = false;  // the sender leaves even if the job is stopping, or then has to stop
 
-  Bytes encode() const;
-  static std::optional<AskLeave> decode(const Bytes& body);
+  auto fields() { return std::tie(whole_job, may_wait, hangs); }
 };
 
 // leader → a node that waits to join, or is about to be dismissed (standbys/standbys.h).
 struct Standby {
   std::string reason;
 
-  Bytes encode() const;
-  static std::optional<Standby> decode(const Bytes& body);
+  auto fields() { return std::tie(reason); }
 };
 
 // leader → node, with only `peer`: Kind::measure_link. node → leader: Kind::link_measured.
@@ -202,8 +210,7 @@ struct LinkMeasured {
   double round_trip = 0;  // in seconds
   double bytes_per_second = 0;
 
-  Bytes encode() const;
-  static std::optional<LinkMeasured> decode(const Bytes& body);
+  auto fields() { return std::tie(peer, round_trip, bytes_per_second); }
 };
 
 // node → leader: a worker asks for blocks. See NextBlock in calls.h for the fields.
@@ -217,8 +224,9 @@ struct WantBlock {
   uint32_t max_blocks = 1;
   bool may_stop = true;
 
-  Bytes encode() const;
-  static std::optional<WantBlock> decode(const Bytes& body);
+  auto fields() {
+    return std::tie(worker, pass, seed, blocks, plan_hash, unfinished, max_blocks, may_stop);
+  }
 };
 
 // leader → node: the answer to WantBlock.
@@ -229,8 +237,7 @@ struct GiveBlock {
   // Blocks are left, but the job is stopping early or pausing.
   bool blocks_withheld = false;
 
-  Bytes encode() const;
-  static std::optional<GiveBlock> decode(const Bytes& body);
+  auto fields() { return std::tie(worker, pass, blocks, blocks_withheld); }
 };
 
 // node → its parent (sum_tree.h): the contribution of some consecutive workers to a Reduce.
@@ -248,8 +255,9 @@ struct ReducePart {
   uint32_t block_reports = 0;
   bool resent = false;  // a link has broken, so the receiver may have this part already
 
-  Bytes encode() const;
-  static std::optional<ReducePart> decode(const Bytes& body);
+  auto fields() {
+    return std::tie(worker, round, closes, values, blocks_withheld, workers, block_reports, resent);
+  }
 };
 
 // leader → all, down the tree of sums: the result of a round of Reduce calls.
@@ -260,8 +268,7 @@ struct ReduceSum {
   PassTotals totals;
   bool shutting_down = false;  // the job is stopping early, so no further pass may begin
 
-  Bytes encode() const;
-  static std::optional<ReduceSum> decode(const Bytes& body);
+  auto fields() { return std::tie(round, closes, totals, shutting_down); }
 };
 
 }  // namespace hemiola

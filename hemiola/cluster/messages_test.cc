@@ -29,20 +29,20 @@ std::vector<std::pair<Kind, Bytes>> samples() {
   progress_log.add(1, {5, {0.5}});
   const PassTotals totals{{1, 2}, {0.5, 3}, 9};
   return {
-      {Kind::join, join.encode()},
-      {Kind::membership, encode_membership(two_nodes())},
-      {Kind::ready, Ready{progress_log}.encode()},
-      {Kind::start, Start{progress_log}.encode()},
-      {Kind::heartbeat, Heartbeat{4, seconds(2), 7}.encode()},
-      {Kind::failed, Failed{Failed::What::lost, 1, "reset"}.encode()},
-      {Kind::finished, Finished{WorkerId{4}}.encode()},
-      {Kind::end, End{false, 0, "node 1 was lost"}.encode()},
-      {Kind::want_block, WantBlock{WorkerId{4}, 1, 7, 12, 99}.encode()},
-      {Kind::give_block, GiveBlock{WorkerId{4}, 1, {5, 6}}.encode()},
-      {Kind::reduce_part, ReducePart{WorkerId{4}, 2, 1, {0.5, -1}}.encode()},
-      {Kind::reduce_sum, ReduceSum{2, 1, totals}.encode()},
-      {Kind::blocks_done, BlocksDone{1, {{5, {0.5}}}}.encode()},
-      {Kind::ask_leave, AskLeave{true}.encode()},
+      {Kind::join, encode(join)},
+      {Kind::membership, encode(two_nodes())},
+      {Kind::ready, encode(Ready{progress_log})},
+      {Kind::start, encode(Start{progress_log})},
+      {Kind::heartbeat, encode(Heartbeat{4, seconds(2), 7})},
+      {Kind::failed, encode(Failed{Failed::What::lost, 1, "reset"})},
+      {Kind::finished, encode(Finished{WorkerId{4}})},
+      {Kind::end, encode(End{false, 0, "node 1 was lost"})},
+      {Kind::want_block, encode(WantBlock{WorkerId{4}, 1, 7, 12, 99})},
+      {Kind::give_block, encode(GiveBlock{WorkerId{4}, 1, {5, 6}})},
+      {Kind::reduce_part, encode(ReducePart{WorkerId{4}, 2, 1, {0.5, -1}})},
+      {Kind::reduce_sum, encode(ReduceSum{2, 1, totals})},
+      {Kind::blocks_done, encode(BlocksDone{1, {{5, {0.5}}}})},
+      {Kind::ask_leave, encode(AskLeave{true})},
   };
 }
 
@@ -54,18 +54,18 @@ bool expect_same_encoding(const Bytes& reencoded, const Bytes& body) {
 // Returns whether the body decodes. If it does, encoding the message must give the same bytes.
 template <class Message>
 bool decodes(const Bytes& body) {
-  const auto message = Message::decode(body);
-  return message && expect_same_encoding(message->encode(), body);
+  const auto message = try_decode<Message>(body);
+  return message && expect_same_encoding(encode(*message), body);
 }
 
 bool decodes(Kind kind, const Bytes& body) {
   switch (kind) {
     case Kind::join:
-      return Join::decode(body) &&
-             (Join::decode(body)->version != kWireVersion || decodes<Join>(body));
+      return decode_join(body) &&
+             (decode_join(body)->version != kWireVersion || decodes<Join>(body));
     case Kind::membership:
-      return decode_membership(body) &&
-             expect_same_encoding(encode_membership(*decode_membership(body)), body);
+      return try_decode<Membership>(body) &&
+             expect_same_encoding(encode(*try_decode<Membership>(body)), body);
     case Kind::ready:
     case Kind::start:
       return decodes<Ready>(body);
@@ -96,11 +96,11 @@ bool decodes(Kind kind, const Bytes& body) {
 
 TEST(ClusterMessages, Every_kind_of_message_survives_encoding_and_decoding) {
   const auto all = samples();
-  const auto join = Join::decode(all[0].second).value();
+  const auto join = decode_join(all[0].second).value();
   EXPECT_EQ(join.rank, NodeId{1});
   EXPECT_EQ(join.instance, 9u);
   EXPECT_EQ(join.job_summary, "dim = 16\nseed = 7\n");
-  EXPECT_EQ(decode_membership(all[1].second)->members[1].address, "tcp:b:1");
+  EXPECT_EQ(try_decode<Membership>(all[1].second)->members[1].address, "tcp:b:1");
   const char* expected[] = {
       "join 3 workers at tcp:b:1",
       "membership generation 1: 0 1 | 2 3 4",
@@ -120,7 +120,7 @@ TEST(ClusterMessages, Every_kind_of_message_survives_encoding_and_decoding) {
   for (size_t i = 0; i < all.size(); ++i) {
     EXPECT_EQ(describe(all[i].first, all[i].second), expected[i]);
   }
-  const auto none = GiveBlock::decode(GiveBlock{WorkerId{1}, 0, {}}.encode()).value();
+  const auto none = try_decode<GiveBlock>(encode(GiveBlock{WorkerId{1}, 0, {}})).value();
   EXPECT_TRUE(none.blocks.empty());
 }
 
@@ -140,7 +140,7 @@ TEST(ClusterMessages, A_message_with_missing_or_extra_bytes_does_not_decode) {
 TEST(ClusterMessages, A_join_of_another_version_decodes_to_its_version) {
   Join join;
   join.version = kWireVersion + 1;
-  const auto read = Join::decode(join.encode());
+  const auto read = decode_join(encode(join));
   ASSERT_TRUE(read);
   EXPECT_EQ(read->version, kWireVersion + 1);
 }

@@ -89,7 +89,7 @@ TEST(LinksOnDemand, A_job_that_becomes_small_when_a_leaving_node_has_gone_opens_
   dials_after(TimerFired{StateMachineId::cluster, 0});
   dials_after(PeerUp{NodeId{0}});
   EXPECT_EQ(dials_after(MembershipStored{membership}), 0u);
-  EXPECT_EQ(dials_after(from_leader(Kind::start, Start{}.encode())), 6u);
+  EXPECT_EQ(dials_after(from_leader(Kind::start, encode(Start{}))), 6u);
 }
 
 TEST(LinksOnDemand, All_links_are_opened_when_a_node_falls_silent) {

@@ -218,14 +218,14 @@ void ClusterStateMachine::send_heartbeats(Instant now, Outbox& out) {
   const std::vector<NodeId> peers = choose_heartbeat_peers(now);
   Heartbeat heartbeat = next_heartbeat(now);
   heartbeat.roll_call = link_monitor_.holds_roll_call();
-  const Bytes body = heartbeat.encode();
+  const Bytes body = encode(heartbeat);
   for (const NodeId peer : peers) out.send(peer, Kind::heartbeat, body);
   if (is_on_alert(now) || options_.sabotage == ClusterSabotage::never_probes) return;
   heartbeat.roll_call = true;
   for (const NodeId peer : heartbeat_plan_.next_probes(membership_)) {
     if (!connections_.is_connected(peer)) continue;
     detector_.expect(peer, Expectation::answer, now);
-    out.send(peer, Kind::heartbeat, heartbeat.encode());
+    out.send(peer, Kind::heartbeat, encode(heartbeat));
   }
 }
 
@@ -238,7 +238,7 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   if (heartbeat.roll_call) {
     Heartbeat answer = next_heartbeat(now);
     answer.answers = heartbeat.number;
-    out.send(from, Kind::heartbeat, answer.encode());
+    out.send(from, Kind::heartbeat, encode(answer));
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_activities(from, heartbeat.activities);
@@ -326,7 +326,7 @@ void ClusterStateMachine::on_peer_up(NodeId peer, Instant now, Outbox& out) {
   if (link_monitor_.links().loss_of(peer) || joins_roll_call) {
     Heartbeat heartbeat = next_heartbeat(now);
     heartbeat.roll_call = joins_roll_call;
-    out.send(peer, Kind::heartbeat, heartbeat.encode());
+    out.send(peer, Kind::heartbeat, encode(heartbeat));
   }
   if (phase_ == Phase::joining && peer == leader()) send_join(out);
   report_load_failure(now, out);
@@ -401,7 +401,7 @@ void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& o
   if (std::holds_alternative<RebalanceReady>(notice)) rebalancing_.wanted = true;
   const auto* ready = std::get_if<StateReady>(&notice);
   // A second StateReady means that the leaving nodes are no longer needed.
-  if (ready && readiness_.sent) return out.send(leader(), Kind::ready, Ready{}.encode());
+  if (ready && readiness_.sent) return out.send(leader(), Kind::ready, encode(Ready{}));
   if (ready && phase_ == Phase::connecting) {
     ++readiness_.state_machines;
     rebalancing_.is_expected |= ready->will_rebalance;
@@ -449,11 +449,11 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     if (auto line = detector_.heard(message.from, now))
       out.log(silence_levels_[message.from], *line);
   } else if (message.kind == Kind::heartbeat) {
-    auto heartbeat = Heartbeat::decode(message.body);
+    auto heartbeat = try_decode<Heartbeat>(message.body);
     valid = heartbeat.has_value();
     if (valid) on_heartbeat(message.from, message.generation, std::move(*heartbeat), now, out);
   } else if (message.kind == Kind::blocks_done) {
-    const auto done = BlocksDone::decode(message.body);
+    const auto done = try_decode<BlocksDone>(message.body);
     valid = done.has_value();
     if (valid && options_.sabotage != ClusterSabotage::successor_ignores_blocks)
       calls_.on_blocks_done(*done);
@@ -463,7 +463,7 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
   } else if (message.kind == Kind::probe_echo) {
     return report_link(probe_.on_echo(message, now, out), out);
   } else if (message.kind == Kind::standby) {  // possibly from an earlier leader
-    const auto standby = Standby::decode(message.body);
+    const auto standby = try_decode<Standby>(message.body);
     valid = joining_.is_standby = standby.has_value();
     if (valid) report_standby(standby->reason);
   } else if (is_part_of_child) {
@@ -480,14 +480,14 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
 }
 
 bool ClusterStateMachine::on_part_of_child(const Envelope& message, Instant now, Outbox& out) {
-  auto part = ReducePart::decode(message.body);
+  auto part = try_decode<ReducePart>(message.body);
   if (!part || !sum_tree_.expects(message.from, *part)) return false;
   add_to_sum(std::move(*part), now, out);
   return true;
 }
 
 void ClusterStateMachine::report_link(const std::optional<LinkMeasured>& measured, Outbox& out) {
-  if (measured) out.send(leader(), Kind::link_measured, measured->encode());
+  if (measured) out.send(leader(), Kind::link_measured, encode(*measured));
 }
 
 void ClusterStateMachine::add_to_sum(ReducePart part, Instant now, Outbox& out) {
@@ -496,7 +496,7 @@ void ClusterStateMachine::add_to_sum(ReducePart part, Instant now, Outbox& out) 
 }
 
 bool ClusterStateMachine::on_sum(const Envelope& message, Outbox& out) {
-  const auto sum = ReduceSum::decode(message.body);
+  const auto sum = try_decode<ReduceSum>(message.body);
   if (!sum || message.from != sum_tree_.parent()) return false;
   sum_tree_.pass_down(sum->round, message.body, out);
   calls_.on_reduce_sum(*sum, out);
@@ -506,7 +506,7 @@ bool ClusterStateMachine::on_sum(const Envelope& message, Outbox& out) {
 bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now, Outbox& out) {
   switch (message.kind) {
     case Kind::membership: {
-      auto membership = decode_membership(message.body);
+      auto membership = try_decode<Membership>(message.body);
       if (!membership || membership->nodes() > max_nodes(options_)) return false;
       if (!options_.survives_failures) {
         on_membership(std::move(*membership), now, out);
@@ -514,25 +514,25 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
       return true;
     }
     case Kind::start: {
-      const auto decoded = Start::decode(message.body);
+      const auto decoded = try_decode<Start>(message.body);
       if (decoded && (phase_ == Phase::connecting || phase_ == Phase::running))
         start(*decoded, now, out);
       return decoded.has_value();
     }
     case Kind::end: {
-      const auto end = End::decode(message.body);
+      const auto end = try_decode<End>(message.body);
       if (end) on_end(*end, message.from, out);
       return end.has_value();
     }
     case Kind::measure_link: {
-      const auto order = LinkMeasured::decode(message.body);
+      const auto order = try_decode<LinkMeasured>(message.body);
       if (!order || order->peer.value >= max_nodes(options_)) return false;
       open_link(order->peer, now, out);
       probe_.begin(order->peer, now, out);
       return true;
     }
     case Kind::give_block: {
-      const auto give = GiveBlock::decode(message.body);
+      const auto give = try_decode<GiveBlock>(message.body);
       if (give) calls_.on_give_block(*give, out);
       return give.has_value();
     }

@@ -25,14 +25,14 @@ void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out
     // A leader that was only suspended finds this message when it wakes up. In a job that survives
     // failures, a failed link needs no such message, because the last heartbeat has reported it.
     if (reaches_leader && !(options_.survives_failures && is_retryable(failed))) {
-      out.send(leader(), Kind::failed, failed.encode());
+      out.send(leader(), Kind::failed, encode(failed));
     }
     const bool worker_failed_first = reported_failure_ && reported_failure_->failed.of_worker();
     const Failed& cause = worker_failed_first ? reported_failure_->failed : failed;
     return end_with(outcome_of(cause, others_can_continue()), out);
   }
   if (reported_failure_) return;
-  out.send(leader(), Kind::failed, failed.encode());
+  out.send(leader(), Kind::failed, encode(failed));
   reported_failure_ = {std::move(failed), now + options_.end_wait};
   out.wake_at(StateMachineId::cluster, reported_failure_->deadline,
               static_cast<uint64_t>(Tag::end_wait));
@@ -85,7 +85,7 @@ void ClusterStateMachine::send_leave_request(Outbox& out) {
     return end_after_leaving(out);
   }
   out.send(leader(), Kind::ask_leave,
-           AskLeave{leave_request_->whole_job, leave_request_->may_wait}.encode());
+           encode(AskLeave{leave_request_->whole_job, leave_request_->may_wait}));
 }
 
 // Called with each heartbeat. A node is in the way if its program hangs, or if a stop would have to
@@ -123,7 +123,7 @@ void ClusterStateMachine::leave_if_in_the_way(Instant now, Outbox& out) {
   if (action == HangDetector::Action::none) return;
   if (action == HangDetector::Action::exit) return end_as_hung(out);
   if (!std::exchange(was_hung_, true)) send_heartbeats(now, out);  // with the doubled limit
-  out.send(leader(), Kind::ask_leave, AskLeave{.hangs = true}.encode());
+  out.send(leader(), Kind::ask_leave, encode(AskLeave{.hangs = true}));
 }
 
 void ClusterStateMachine::end_as_hung(Outbox& out) {
@@ -163,7 +163,7 @@ void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {
          .code = end.code},
         out);
   }
-  if (sender != options_.self) out.send(sender, Kind::finished, Finished{kNoWorker}.encode());
+  if (sender != options_.self) out.send(sender, Kind::finished, encode(Finished{kNoWorker}));
   end_with({.ok = end.ok, .reason = end.reason, .early = end.early, .code = end.code}, out);
 }
 

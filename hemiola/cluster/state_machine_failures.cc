@@ -51,7 +51,7 @@ void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
     // Resend these messages. If the link broke before that node became the leader, it does not know
     // that it has missed them.
     if (phase_ == Phase::connecting && readiness_.sent) {
-      out.send(from, Kind::ready, readiness_.message.encode());
+      out.send(from, Kind::ready, encode(readiness_.message));
     }
     if (leave_request_) send_leave_request(out);
   }
@@ -94,7 +94,7 @@ Holding ClusterStateMachine::holding() const {
 // holds the roll call. All others learn it from the next regular heartbeat.
 void ClusterStateMachine::announce_links(std::set<NodeId> changed, Instant now, Outbox& out) {
   changed.insert(link_monitor_.most_senior_reachable());
-  const Bytes body = next_heartbeat(now).encode();
+  const Bytes body = encode(next_heartbeat(now));
   for (const NodeId peer : changed) {
     if (connections_.is_connected(peer)) out.send(peer, Kind::heartbeat, body);
   }

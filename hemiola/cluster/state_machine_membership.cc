@@ -56,7 +56,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.is_loading_data = joining_.is_loading_data;
   join.data = data_;
   join.waits_for_others = joining_.waits_for_others;
-  out.send(leader(), Kind::join, join.encode());
+  out.send(leader(), Kind::join, encode(join));
 }
 
 // The leader logs the waits of a job that has not begun, and those after a change of the members.
@@ -210,7 +210,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   readiness_.message.blocks_reassigned = calls_.unfinished_blocks();
   readiness_.message.data = data_;
   if (coordinates()) readiness_.message.data.declarations = declarations_;
-  out.send(leader(), Kind::ready, readiness_.message.encode());
+  out.send(leader(), Kind::ready, encode(readiness_.message));
 }
 
 // If members still need the state of leaving nodes, Start arrives a second time when those nodes

@@ -55,7 +55,7 @@ class ClusterMembership : public testing::Test {
     join.address = "tcp:a:1";
     join.is_loading_data = is_loading_data;
     join.data = data;
-    receive(node, Kind::join, join.encode());
+    receive(node, Kind::join, encode(join));
   }
   bool logged(const std::string& part) const {
     return std::any_of(out_.lines.begin(), out_.lines.end(),
@@ -84,7 +84,7 @@ class ClusterMembership : public testing::Test {
     heartbeat.instance = instance;
     heartbeat.answers = UINT64_MAX;  // answers every roll call
     for (const uint32_t n : suspects_) heartbeat.links.push_back({NodeId{n}, Reception::failed});
-    on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, Kind::heartbeat, heartbeat.encode()}});
+    on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, Kind::heartbeat, encode(heartbeat)}});
   }
   // Advances time by `d`, during which this node receives heartbeats from `sending_peers`.
   void wait(Duration d, std::initializer_list<uint32_t> sending_peers) {
@@ -127,7 +127,7 @@ TEST_F(ClusterMembership, A_node_that_cannot_connect_to_a_peer_reports_it_to_the
   const auto has_reported = [&] {
     return std::any_of(out_.sends.begin(), out_.sends.end(), [](const Outbox::Send& s) {
       return s.kind == Kind::heartbeat && s.to == NodeId{0} &&
-             state_in(Heartbeat::decode(s.body)->links, NodeId{1}).inbound == Reception::failed;
+             state_in(try_decode<Heartbeat>(s.body)->links, NodeId{1}).inbound == Reception::failed;
     });
   };
   EXPECT_FALSE(has_reported());
@@ -208,7 +208,7 @@ TEST_F(ClusterMembership, A_join_request_survives_the_removal_of_the_member_with
   Membership next = out_.proposals.back().membership;
   on(MembershipStored{next});
   for (const uint32_t n : {0, 1}) {
-    on(MessageArrived{{NodeId{n}, NodeId{0}, next.generation, Kind::ready, Ready{}.encode()}});
+    on(MessageArrived{{NodeId{n}, NodeId{0}, next.generation, Kind::ready, encode(Ready{})}});
   }
   EXPECT_EQ(proposed_members(), "0.10 1.11 2.20");
 }
@@ -218,8 +218,8 @@ TEST_F(ClusterMembership,
   start_node(1);
   on(PeerUp{NodeId{0}});
   on(PeerUp{NodeId{2}});
-  receive(2, Kind::blocks_done, BlocksDone{0, {{7, {1.0}}}}.encode());
-  receive(0, Kind::start, Start{}.encode());
+  receive(2, Kind::blocks_done, encode(BlocksDone{0, {{7, {1.0}}}}));
+  receive(0, Kind::start, encode(Start{}));
   Membership next = without_node_0();
   next.begun = true;
   on(MembershipStored{next});
@@ -227,7 +227,7 @@ TEST_F(ClusterMembership,
   const auto ready = std::find_if(out_.sends.rbegin(), out_.sends.rend(),
                                   [](const auto& s) { return s.kind == Kind::ready; });
   ASSERT_NE(ready, out_.sends.rend());
-  EXPECT_TRUE(Ready::decode(ready->body)->progress_log.has(7));
+  EXPECT_TRUE(try_decode<Ready>(ready->body)->progress_log.has(7));
 }
 
 TEST_F(ClusterMembership, A_takeover_proposal_is_updated_when_the_old_leader_starts_training) {
@@ -236,7 +236,7 @@ TEST_F(ClusterMembership, A_takeover_proposal_is_updated_when_the_old_leader_sta
   wait(seconds(4), {2});  // the leader is frozen, and the store does not answer
   EXPECT_EQ(proposed_members(), "1.11 2.12");
   EXPECT_FALSE(out_.proposals.back().membership.begun);
-  receive(0, Kind::start, Start{}.encode());
+  receive(0, Kind::start, encode(Start{}));
   wait(seconds(2), {2});
   EXPECT_EQ(proposed_members(), "1.11 2.12");
   EXPECT_TRUE(out_.proposals.back().membership.begun);  // otherwise finished work would be lost
@@ -271,7 +271,7 @@ TEST_F(ClusterMembership, The_successor_of_a_failed_leader_may_end_the_job) {
   End end;
   end.reason = "too few nodes are left";
   end.early = true;
-  receive(1, Kind::end, end.encode());
+  receive(1, Kind::end, encode(end));
   ASSERT_NE(find_job_over(out_), nullptr);
   EXPECT_EQ(find_job_over(out_)->reason, end.reason);
   EXPECT_EQ(exit_status(*find_job_over(out_)), kRetryStatus);
@@ -346,7 +346,7 @@ TEST_F(ClusterMembership,
   link({0, 2});
   on(PeerUp{NodeId{3}});
   request_join(3, 13);
-  receive(2, Kind::ask_leave, AskLeave{}.encode());
+  receive(2, Kind::ask_leave, encode(AskLeave{}));
   EXPECT_TRUE(out_.proposals.empty());
   Membership next = without_node_0();
   next.begun = true;
@@ -354,7 +354,7 @@ TEST_F(ClusterMembership,
   Ready ready;
   ready.progress_log.history().begun(three_members(Generation{1}), 0, 0, {});
   for (const uint32_t n : {1u, 2u}) {
-    on(MessageArrived{{NodeId{n}, NodeId{1}, Generation{2}, Kind::ready, ready.encode()}});
+    on(MessageArrived{{NodeId{n}, NodeId{1}, Generation{2}, Kind::ready, encode(ready)}});
   }
   wait(seconds(1), {2, 3});
   EXPECT_EQ(proposed_members(), "1.11 2.12 3.13");
@@ -369,7 +369,7 @@ TEST_F(ClusterMembership, A_deferred_join_request_is_dropped_when_its_sender_dis
   on(PeerLost{NodeId{3}, "gone"});
   on(MembershipStored{without_node_0()});
   for (const uint32_t n : {1u, 2u}) {
-    on(MessageArrived{{NodeId{n}, NodeId{1}, Generation{2}, Kind::ready, Ready{}.encode()}});
+    on(MessageArrived{{NodeId{n}, NodeId{1}, Generation{2}, Kind::ready, encode(Ready{})}});
   }
   wait(seconds(1), {2});
   EXPECT_TRUE(out_.proposals.empty());
@@ -379,8 +379,8 @@ TEST_F(ClusterMembership,
        A_lost_membership_is_restored_unless_the_store_holds_that_of_another_run) {
   start_node(0, Generation{1});
   link({1, 2});
-  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, Ready{}.encode());
-  receive(0, Kind::start, Start{}.encode());
+  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, encode(Ready{}));
+  receive(0, Kind::start, encode(Start{}));
   on(MembershipStored{Membership{}});
   ASSERT_EQ(out_.proposals.size(), 1u);
   EXPECT_EQ(out_.proposals[0].after, Generation{0});
@@ -460,7 +460,7 @@ TEST_F(ClusterMembership,
        A_joining_node_accepts_the_end_of_the_job_from_a_leader_it_does_not_know_yet) {
   start_node(3, Generation{4});
   on(PeerUp{NodeId{1}});
-  receive(1, Kind::end, End{false, 0, "all is lost", false}.encode());
+  receive(1, Kind::end, encode(End{false, 0, "all is lost", false}));
   ASSERT_NE(find_job_over(out_), nullptr);
   EXPECT_EQ(find_job_over(out_)->reason, "all is lost");
 }
@@ -489,7 +489,7 @@ TEST_F(ClusterMembership,
   WorkerFailureCall fail(2, true);
   on(CallPosted{&fail});
   ASSERT_FALSE(out_.sends.empty());
-  const auto report = Failed::decode(out_.sends.back().body);
+  const auto report = try_decode<Failed>(out_.sends.back().body);
   ASSERT_TRUE(report);
   EXPECT_EQ(report->what, Failed::What::node_only);
   EXPECT_EQ(find_job_over(out_), nullptr);
@@ -505,7 +505,7 @@ TEST_F(ClusterMembership, A_leader_continues_without_a_node_whose_worker_failed_
   start_node(0);
   link({1, 2});
   receive(2, Kind::failed,
-          Failed{Failed::What::node_only, 7, "boom"}.encode());  // 7 is a worker, not a node
+          encode(Failed{Failed::What::node_only, 7, "boom"}));  // 7 is a worker, not a node
   EXPECT_EQ(proposed_members(), "0.10 1.11");
   EXPECT_TRUE(logged("node 2, worker 7: boom"));
 }
@@ -513,7 +513,7 @@ TEST_F(ClusterMembership, A_leader_continues_without_a_node_whose_worker_failed_
 TEST_F(ClusterMembership, A_running_job_admits_a_node_only_after_it_has_loaded_its_data) {
   start_node(0);
   link({1, 2});
-  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, Ready{}.encode());
+  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, encode(Ready{}));
   request_join(3, 13, true);
   EXPECT_EQ(proposed_members(), "");
   request_join(3, 13);
@@ -525,7 +525,7 @@ TEST_F(ClusterMembership, A_running_job_refuses_a_node_with_different_data) {
   link({1, 2});
   Ready ready;
   ready.data = {7, 900};
-  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, ready.encode());
+  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, encode(ready));
   request_join(3, 13, false, {8, 890});
   EXPECT_EQ(proposed_members(), "");
   EXPECT_TRUE(logged("node 3 has loaded different data from node 0"));
@@ -538,10 +538,10 @@ TEST_F(ClusterMembership, A_joining_node_repeats_its_request_when_it_has_loaded_
   start_node(3, Generation{4});
   on(PeerUp{NodeId{0}});
   ASSERT_EQ(out_.sends.size(), 1u);
-  EXPECT_TRUE(Join::decode(out_.sends[0].body)->is_loading_data);
+  EXPECT_TRUE(decode_join(out_.sends[0].body)->is_loading_data);
   on(Prepared{});
   ASSERT_EQ(out_.sends.size(), 2u);
-  EXPECT_FALSE(Join::decode(out_.sends[1].body)->is_loading_data);
+  EXPECT_FALSE(decode_join(out_.sends[1].body)->is_loading_data);
 }
 
 TEST_F(ClusterMembership,
@@ -549,7 +549,7 @@ TEST_F(ClusterMembership,
   loads_data_first_ = true;
   start_node(0);
   link({1, 2});
-  receive(2, Kind::ask_leave, AskLeave{}.encode());
+  receive(2, Kind::ask_leave, encode(AskLeave{}));
   EXPECT_EQ(proposed_members(), "0.10 1.11");
   const Membership next = out_.proposals.back().membership;
   for (const uint32_t self : {0u, 2u, 3u}) {  // the leader, a member, and a joining node
@@ -587,9 +587,9 @@ class Rebalancing : public ClusterMembership {
   void start(const Membership& membership) {
     Ready ready;
     ready.needs_leaving_nodes = !membership.leaving.empty();
-    for (uint32_t n = 0; n < 3; ++n) receive_in_current_generation(n, Kind::ready, ready.encode());
+    for (uint32_t n = 0; n < 3; ++n) receive_in_current_generation(n, Kind::ready, encode(ready));
     receive_in_current_generation(0, Kind::start,
-                                  Start{.needs_leaving_nodes = ready.needs_leaving_nodes}.encode());
+                                  encode(Start{.needs_leaving_nodes = ready.needs_leaving_nodes}));
   }
   void receive_in_current_generation(uint32_t from, Kind kind, Bytes body) {
     on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, kind, std::move(body)}});
@@ -655,14 +655,14 @@ TEST_F(Rebalancing, Rebalancing_waits_while_leaving_nodes_are_needed) {
   membership.members.pop_back();
   request_rebalancing(membership);
   EXPECT_EQ(next_proposal(), "");
-  for (uint32_t n = 0; n < 3; ++n) receive_in_current_generation(n, Kind::ready, Ready{}.encode());
+  for (uint32_t n = 0; n < 3; ++n) receive_in_current_generation(n, Kind::ready, encode(Ready{}));
   ASSERT_EQ(next_proposal(), "0.10 1.11");
   EXPECT_TRUE(out_.proposals.back().membership.leaving.empty());
 }
 
 TEST_F(Rebalancing, A_job_that_is_shutting_down_does_not_rebalance) {
   request_rebalancing();
-  receive_in_current_generation(1, Kind::ask_leave, AskLeave{.whole_job = true}.encode());
+  receive_in_current_generation(1, Kind::ask_leave, encode(AskLeave{.whole_job = true}));
   EXPECT_EQ(next_proposal(), "");
 }
 
@@ -671,9 +671,9 @@ TEST_F(ClusterMembership, The_job_ends_when_only_nodes_that_have_not_trained_yet
   Membership membership{Generation{3}, {{NodeId{1}, "tcp:a:1", 1, WorkerId{0}, 11}}};
   membership.begun = true;
   on(MembershipStored{membership});
-  on(MessageArrived{{NodeId{1}, NodeId{1}, Generation{3}, Kind::ready, Ready{}.encode()}});
+  on(MessageArrived{{NodeId{1}, NodeId{1}, Generation{3}, Kind::ready, encode(Ready{})}});
   ASSERT_EQ(out_.sends.back().kind, Kind::end);
-  const auto end = End::decode(out_.sends.back().body);
+  const auto end = try_decode<End>(out_.sends.back().body);
   EXPECT_FALSE(end->ok);
   EXPECT_NE(end->reason.find("continue from the last checkpoint with --resume"), std::string::npos);
 }
@@ -685,8 +685,8 @@ class AdmissionOnRequest : public ClusterMembership {
     start_node(0);
     machine_->admit_only_on_request();
     link({1, 2, 3});
-    for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, Ready{}.encode());
-    receive(0, Kind::start, Start{}.encode());
+    for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, encode(Ready{}));
+    receive(0, Kind::start, encode(Start{}));
     request_join(3, 13, /*is_loading_data=*/true);
     EXPECT_FALSE(machine_->wants_pause());
     request_join(3, 13);
@@ -696,7 +696,7 @@ class AdmissionOnRequest : public ClusterMembership {
     on(MembershipStored{std::exchange(out_.proposals, {}).at(0).membership});
     on(WorkersStopped{});
     for (uint32_t n = 0; n < 3; ++n)
-      on(MessageArrived{{NodeId{n}, NodeId{0}, generation_, Kind::ready, Ready{}.encode()}});
+      on(MessageArrived{{NodeId{n}, NodeId{0}, generation_, Kind::ready, encode(Ready{})}});
   }
 
   AdmitNodes call_;
@@ -713,7 +713,7 @@ TEST_F(AdmissionOnRequest, A_node_waits_until_the_program_admits_it) {
 }
 
 TEST_F(AdmissionOnRequest, The_removal_of_a_member_admits_nobody) {
-  receive(2, Kind::failed, Failed{Failed::What::node_only, 2, "boom"}.encode());
+  receive(2, Kind::failed, encode(Failed{Failed::What::node_only, 2, "boom"}));
   EXPECT_EQ(proposed_members(), "0.10 1.11");
   begin_proposed_generation();
   EXPECT_EQ(proposed_members(), "");

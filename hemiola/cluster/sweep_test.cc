@@ -236,11 +236,11 @@ TEST(ClusterSweep, Control_a_block_that_is_assigned_twice_is_caught) {
   std::optional<uint32_t> last;
   EXPECT_GT(caught([&](Envelope& e) {
               if (e.kind != Kind::give_block) return;
-              GiveBlock give = GiveBlock::decode(e.body).value();
+              GiveBlock give = try_decode<GiveBlock>(e.body).value();
               if (give.blocks.empty()) return;
               if (last) give.blocks[0] = *last;
               last = give.blocks[0];
-              e.body = give.encode();
+              e.body = encode(give);
             }),
             10u);
 }
@@ -248,9 +248,9 @@ TEST(ClusterSweep, Control_a_block_that_is_assigned_twice_is_caught) {
 TEST(ClusterSweep, Control_two_memberships_of_one_generation_are_caught) {
   EXPECT_GT(caught([](Envelope& e) {
               if (e.kind != Kind::membership) return;
-              Membership membership = decode_membership(e.body).value();
+              Membership membership = try_decode<Membership>(e.body).value();
               membership.members.back().address += std::to_string(e.to.value);
-              e.body = encode_membership(membership);
+              e.body = encode(membership);
             }),
             10u);
 }
@@ -262,7 +262,7 @@ TEST(ClusterSweep, Control_a_start_before_all_are_connected_is_caught) {
     job.harness.start_all();
     while (job.harness.deliver_one(job.random)) {
       const auto node = static_cast<uint32_t>(job.random.below(job.harness.nodes()));
-      job.harness.inject(0, node, Kind::start, Start{}.encode());
+      job.harness.inject(0, node, Kind::start, encode(Start{}));
     }
     caught_early += !job.harness.violation().empty();
   }

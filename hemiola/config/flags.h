@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <tuple>
 
 #include "hemiola/config.h"
 #include "hemiola/core/types.h"
@@ -22,6 +23,7 @@ struct ResumeFlags {
   uint64_t manifest_hash = 0;
 
   explicit operator bool() const { return !path.empty(); }
+  auto fields() { return std::tie(path, epoch, planned_workers, number, last, manifest_hash); }
 };
 
 struct Flags {
@@ -45,6 +47,16 @@ struct Flags {
   std::string events_file;
 
   Faults faults;
+
+  auto fields() {
+    return std::tie(run_folder, run_id, resume, next_checkpoint, paused_seconds,
+                    resumes_own_checkpoint, json, quiet, verbose, terminal, colour, events_file,
+                    faults);
+  }
+  // The id becomes a part of paths.
+  bool is_valid() const {
+    return run_id.find_first_not_of("0123456789abcdef") == std::string::npos;
+  }
 };
 
 inline Output output_of(const Flags& flags) {

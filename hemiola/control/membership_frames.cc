@@ -16,7 +16,7 @@ constexpr size_t kMaxMembershipBytes = size_t{16} << 20;
 constexpr size_t kFrameHeadBytes = sizeof(Generation) + sizeof(uint32_t);
 
 Bytes encode_membership_frame(const MembershipFrame& frame) {
-  const Bytes body = encode_membership(frame.membership);
+  const Bytes body = encode(frame.membership);
   Writer out(16 + body.size());
   out.put(static_cast<uint32_t>(kFrameHeadBytes + body.size()));
   out.put(frame.after).put(frame.restored_routes);
@@ -60,7 +60,8 @@ bool MembershipFrameReader::take_all(const std::function<void(MembershipFrame)>&
     if (bytes_.size() < sizeof size + size) return true;
     const Bytes body = Bytes::copy_of(std::string_view(bytes_).substr(sizeof size, size));
     bytes_.erase(0, sizeof size + size);
-    const auto membership = decode_membership(body.slice(kFrameHeadBytes, size - kFrameHeadBytes));
+    const auto membership =
+        try_decode<Membership>(body.slice(kFrameHeadBytes, size - kFrameHeadBytes));
     if (!membership) return false;
     Reader head(body);
     take({head.get<Generation>(), *membership, head.get<uint32_t>()});

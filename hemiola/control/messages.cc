@@ -2,18 +2,13 @@
 
 #include <fmt/format.h>
 
-#include "hemiola/core/wire.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/unstable/core/hash.h"
 
-namespace hemiola::fleet {
-namespace {
+namespace hemiola {
 
-// Bounds the memory that a short message can claim.
-constexpr uint32_t kMaxListLength = 1 << 16;
-
-auto fields_of(auto& message) { return message.fields(); }
-auto fields_of(WorkItem& item) { return std::tie(item.name, item.detail); }
 auto fields_of(StoredFile& file) { return std::tie(file.name, file.bytes, file.crc32); }
+auto fields_of(WorkItem& item) { return std::tie(item.name, item.detail); }
 auto fields_of(NodeOutcome& o) { return std::tie(o.status, o.code, o.reason); }
 auto fields_of(ProcessState& p) {
   NodeReport& r = p.report;
@@ -27,63 +22,10 @@ auto fields_of(LiveState& s) {
                   s.staleness, s.seconds_left, s.step, s.steps, s.step_seconds);
 }
 
-struct Encoder {
-  Writer out{64};
+}  // namespace hemiola
 
-  void operator()(std::string& text) { out.put_text(text); }
-  void operator()(Membership& m) { out.put_all(encode_membership(m).span()); }
-  template <class T>
-  void operator()(std::vector<T>& list) {
-    out.put(static_cast<uint32_t>(list.size()));
-    for (T& item : list) (*this)(item);
-  }
-  template <class T>
-  void operator()(std::optional<T>& value) {
-    out.put(value.has_value());
-    if (value) (*this)(*value);
-  }
-  template <class T>
-  void operator()(T& value) {
-    if constexpr (std::is_scalar_v<T>) {
-      out.put(value);
-    } else {
-      std::apply([this](auto&... field) { ((*this)(field), ...); }, fields_of(value));
-    }
-  }
-};
-
-struct Decoder {
-  Reader in;
-
-  void operator()(std::string& text) { text = in.get_text(); }
-  void operator()(ErrorCode& code) {
-    code = in.get<ErrorCode>();
-    if (code > kLastErrorCode) in.fail();
-  }
-  void operator()(Membership& m) {
-    const auto decoded = decode_membership(Bytes::copy_of(in.get_text()));
-    if (!decoded) return in.fail();
-    m = *decoded;
-  }
-  template <class T>
-  void operator()(std::vector<T>& list) {
-    const auto length = in.get<uint32_t>();
-    if (length > kMaxListLength) in.fail();
-    while (in.ok() && list.size() < length) (*this)(list.emplace_back());
-  }
-  template <class T>
-  void operator()(std::optional<T>& value) {
-    if (in.get<bool>()) (*this)(value.emplace());
-  }
-  template <class T>
-  void operator()(T& value) {
-    if constexpr (std::is_scalar_v<T>) {
-      value = in.get<T>();
-    } else {
-      std::apply([this](auto&... field) { ((*this)(field), ...); }, fields_of(value));
-    }
-  }
-};
+namespace hemiola::fleet {
+namespace {
 
 template <size_t... Index>
 std::optional<Message> empty_message(size_t index, std::index_sequence<Index...>) {
@@ -108,20 +50,21 @@ uint64_t domain_of_address(const std::string& address) {
   return hash_bytes(address.substr(address.rfind('/') + 1));
 }
 
-Bytes encode_message(Message message) {
-  Encoder encoder;
-  encoder.out.put(kWireVersion).put(static_cast<uint8_t>(message.index()));
-  std::visit(encoder, message);
-  return std::move(encoder.out).take();
+Bytes encode_message(const Message& message) {
+  Writer out;
+  out.put(kWireVersion).put(static_cast<uint8_t>(message.index()));
+  std::visit([&](const auto& body) { put_fields(out, body); }, message);
+  return std::move(out).take();
 }
 
 std::optional<Message> decode_message(const Bytes& bytes) {
-  Decoder decoder{Reader(bytes)};
-  if (decoder.in.get<uint16_t>() != kWireVersion) return std::nullopt;
-  auto message = empty_message(decoder.in.get<uint8_t>(),
-                               std::make_index_sequence<std::variant_size_v<Message>>());
-  if (message) std::visit(decoder, *message);
-  if (!decoder.in.finished()) message.reset();
+  Reader in(bytes);
+  in.longest_list = 1 << 16;
+  if (in.get<uint16_t>() != kWireVersion) return std::nullopt;
+  auto message =
+      empty_message(in.get<uint8_t>(), std::make_index_sequence<std::variant_size_v<Message>>());
+  if (message) std::visit([&](auto& body) { get_fields(in, body); }, *message);
+  if (!in.finished()) message.reset();
   return message;
 }
 

@@ -276,7 +276,7 @@ using Message =
     std::variant<Welcome, Status, Orders, Dismissal, Proposal, Printed, LinkRequest, Segment, Offer,
                  Chunk, Answer, SavedAttempt, HostSetup, Listing, Fetch, Departure, JobProgress>;
 
-Bytes encode_message(Message message);
+Bytes encode_message(const Message& message);
 std::optional<Message> decode_message(const Bytes& bytes);
 
 template <class T>

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <tuple>
 
 #include "hemiola/core/types.h"
 
@@ -25,6 +26,11 @@ struct NodePlace {
   uint64_t instance = 1;  // distinguishes successive processes of one node
   // Once the launcher has refused a node, the agent keeps Orders with only their `refusals` here.
   std::string refusals_file = {};
+
+  auto fields() {
+    return std::tie(self, address, rendezvous, secret, listen, agent, store_socket, on_one_machine,
+                    is_launchers, joins_later, precedes_job, instance, refusals_file);
+  }
 };
 
 }  // namespace hemiola

@@ -2,36 +2,30 @@
 
 #include <filesystem>
 
-#include "hemiola/core/wire.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
+namespace {
+
+struct RunIdentity {
+  std::string folder, id;
+  ResumeFlags resume;
+
+  auto fields() { return std::tie(folder, id, resume); }
+};
+
+}  // namespace
 
 std::string encode_run_identity(const Flags& flags) {
-  Writer out;
-  out.put_text(flags.run_folder).put_text(flags.run_id);
-  const ResumeFlags& r = flags.resume;
-  out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
-  out.put(r.manifest_hash);
-  const Bytes bytes = std::move(out).take();
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return encode_as_text(RunIdentity{flags.run_folder, flags.run_id, flags.resume});
 }
 
 bool decode_run_identity(const std::string& text, Flags& flags) {
-  const Bytes bytes = Bytes::copy_of(text);
-  Reader in(bytes);
-  flags.run_folder = in.get_text();
-  flags.run_id = in.get_text();
-  ResumeFlags& r = flags.resume;
-  r.path = in.get_text();
-  r.epoch = in.get<uint32_t>();
-  r.planned_workers = in.get<uint32_t>();
-  r.number = in.get<uint32_t>();
-  r.last = in.get<uint32_t>();
-  r.manifest_hash = in.get<uint64_t>();
-  // The id becomes a part of paths.
-  return in.finished() && flags.run_id.find_first_not_of("0123456789abcdef") == std::string::npos;
+  auto identity = try_decode<RunIdentity>(text);
+  if (identity) std::tie(flags.run_folder, flags.run_id, flags.resume) = identity->fields();
+  return identity && flags.is_valid();
 }
 
 std::string name_of_copy(const std::string& run_id, int number) {

@@ -12,12 +12,15 @@
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
 #include "hemiola/control/node_place.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/unstable/launch.h"
 
 namespace hemiola {
 
 inline constexpr const char* kControlFdVariable = "HEMIOLA_CONTROL_FD";
+
+inline auto fields_of(NamedSetting& s) { return std::tie(s.key, s.text, s.where); }
 
 struct StartupMessage {
   std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
@@ -29,6 +32,10 @@ struct StartupMessage {
   bool user_program = false;
   uint32_t restarts = 0;
   std::string thread_count = {};  // for kThreadCountVariable; empty: it is left alone
+
+  auto fields() {
+    return std::tie(settings, flags, place, nodes, user_program, restarts, thread_count);
+  }
 };
 
 // The fields that all processes of an attempt share, except for those of `place`.
@@ -39,7 +46,6 @@ StartupMessage common_startup_message(const EngineConfig& config, const Flags& f
 StartupMessage startup_message_for(StartupMessage common, const NodePlace& place,
                                    uint32_t restarts);
 
-Bytes encode(const StartupMessage& startup);
 // Throws Error if the bytes are not a start-up message.
 StartupMessage decode_startup_message(const Bytes& bytes);
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/wire.h"
+#include "hemiola/core/fields.h"
 
 namespace hemiola {
 
@@ -17,14 +17,15 @@ struct Conviction {
   bool operator==(const Conviction&) const = default;
 };
 
+// Checkpoints have this list without its length.
 struct Convictions {
   std::vector<Conviction> all;
 
-  void write(Writer& out) const {
+  void encode(Writer& out) const {
     for (const Conviction& one : all)
       out.put_text(one.machine).put(one.node).put(one.last_good_step);
   }
-  static Convictions read(Reader& in) {
+  static Convictions decode(Reader& in) {
     Convictions convictions;
     while (in.left() > 0)
       convictions.all.push_back({in.get_text(), in.get<uint32_t>(), in.get<uint64_t>()});
@@ -39,10 +40,7 @@ struct OtherBits {
   uint32_t node = 0;
   uint64_t step = 0;  // in or after which that was seen, from 1
 
-  void write(Writer& out) const { out.put_text(machine).put(node).put(step); }
-  static OtherBits read(Reader& in) {
-    return {in.get_text(), in.get<uint32_t>(), in.get<uint64_t>()};
-  }
+  auto fields() { return std::tie(machine, node, step); }
 };
 
 }  // namespace hemiola

@@ -42,22 +42,6 @@ Fingerprint fingerprint_of_sums(bool are_float32) {
   return {Fingerprint::Kind::precision, "the precision of its sums", are_float32};
 }
 
-void write(Writer& out, const Fingerprints& fingerprints) {
-  out.put(static_cast<uint32_t>(fingerprints.size()));
-  for (const auto& [kind, name, hash, values, tolerance] : fingerprints)
-    out.put(kind).put_text(name).put(hash).put_all<double>(values).put(tolerance);
-}
-
-Fingerprints read_fingerprints(Reader& in) {
-  Fingerprints fingerprints;
-  for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
-    fingerprints.push_back({in.get<Fingerprint::Kind>(), in.get_text(), in.get<uint64_t>(),
-                            in.get_all<double>(), in.get<double>()});
-    if (fingerprints.back().kind > Fingerprint::Kind::precision) in.fail();
-  }
-  return fingerprints;
-}
-
 const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints& reference) {
   std::map<std::string_view, std::deque<const Fingerprint*>> by_name;
   for (const Fingerprint& theirs : reference) by_name[theirs.name].push_back(&theirs);

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/fields.h"
 #include "hemiola/core/fingerprint.h"
-#include "hemiola/core/wire.h"
 
 namespace hemiola {
 
@@ -14,8 +14,9 @@ using Fingerprints = std::vector<Fingerprint>;
 // Its default depends on the device, so a node that differs needs to be told what to pass.
 Fingerprint fingerprint_of_sums(bool are_float32);
 
-void write(Writer& out, const Fingerprints& fingerprints);
-Fingerprints read_fingerprints(Reader& in);
+inline auto fields_of(Fingerprint& f) {
+  return std::tie(f.kind, f.name, f.hash, f.values, f.tolerance);
+}
 
 // The first of `own` that contradicts the reference, or null.
 const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints& reference);

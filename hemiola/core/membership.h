@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/fields.h"
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/types.h"
 
@@ -38,6 +39,10 @@ struct Member {
   std::string machine_name() const { return address.substr(0, address.rfind('/')); }
   std::string description() const {
     return "node " + std::to_string(node.value) + " on " + machine_name();
+  }
+
+  auto fields() {
+    return std::tie(node, workers, first_worker, instance, address, domain, is_launchers);
   }
 };
 
@@ -84,14 +89,13 @@ struct Membership {
     }
     return false;
   }
+
+  auto fields() { return std::tie(generation, members, leaving, begun, run); }
+  // No node occurs twice, and the workers are numbered in the order of the members.
+  bool is_valid() const;
 };
 
 // Whether the job could do without the rows of some members that want to leave.
 enum class Drain : uint8_t { complete, pending, impossible };
-
-// Decoding returns nullopt if the bytes are malformed, if a node occurs twice, or if the workers
-// are not numbered in the order of the members.
-Bytes encode_membership(const Membership& membership);
-std::optional<Membership> decode_membership(const Bytes& body);
 
 }  // namespace hemiola

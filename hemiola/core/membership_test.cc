@@ -35,7 +35,7 @@ TEST(Membership, A_membership_survives_encoding_and_decoding) {
   Membership original = two_nodes();
   original.run = "runs/x/7";
   original.members[1].domain = {.host = 5, .machine = 6};
-  const auto membership = decode_membership(encode_membership(original));
+  const auto membership = try_decode<Membership>(encode(original));
   ASSERT_TRUE(membership);
   EXPECT_EQ(membership->run, "runs/x/7");
   EXPECT_EQ(membership->generation, Generation{7});
@@ -48,14 +48,14 @@ TEST(Membership, A_membership_survives_encoding_and_decoding) {
 TEST(Membership, Decoding_rejects_duplicate_nodes_invalid_worker_numbers_and_truncation) {
   Membership twice = two_nodes();
   twice.members[1].node = NodeId{3};
-  EXPECT_FALSE(decode_membership(encode_membership(twice)));
+  EXPECT_FALSE(try_decode<Membership>(encode(twice)));
   Membership overlap = two_nodes();
   overlap.members[1].first_worker = WorkerId{1};
-  EXPECT_FALSE(decode_membership(encode_membership(overlap)));
+  EXPECT_FALSE(try_decode<Membership>(encode(overlap)));
   Membership huge = two_nodes();
   huge.members[1].workers = UINT32_MAX;
-  EXPECT_FALSE(decode_membership(encode_membership(huge)));
-  EXPECT_FALSE(decode_membership(encode_membership(two_nodes()).slice(0, 9)));
+  EXPECT_FALSE(try_decode<Membership>(encode(huge)));
+  EXPECT_FALSE(try_decode<Membership>(encode(two_nodes()).slice(0, 9)));
 }
 
 }  // namespace

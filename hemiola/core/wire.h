@@ -133,6 +133,9 @@ class Reader {
   bool ok() const { return ok_; }
   bool finished() const { return ok_ && left() == 0; }
 
+  // Bounds the memory that a stranger's message can claim (fields.h).
+  uint32_t longest_list = UINT32_MAX;
+
  private:
   std::span<const std::byte> bytes_;
   size_t at_ = 0;

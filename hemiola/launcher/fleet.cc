@@ -138,7 +138,7 @@ Welcome Fleet::make_welcome(const Flags& flags) const {
           .port = address_.host.empty() || options_.task ? uint16_t{0} : connector_.port(),
           .job_words = options_.job_words,
           .shared = shared_ ? std::optional(shared_->job()) : std::nullopt,
-          .startup = as_text(encode(common_startup(flags))),
+          .startup = encode_as_text(common_startup(flags)),
           .pathless_settings = config_.pathless};
 }
 

@@ -66,10 +66,10 @@ class ScriptedLauncher {
                                         .job_name = "job",
                                         .port = port(),
                                         .shared = shared_->job(),
-                                        .startup = as_text(encode(startup_))}));
+                                        .startup = encode_as_text(startup_)}));
     const StartupMessage startup = startup_message_for(startup_, {.self = NodeId{node}}, 0);
     const Orders orders{.peers = {{1, 1, {"tcp:127.0.0.2:1"}}},
-                        .processes = {{startup.place.instance, as_text(encode(startup))}}};
+                        .processes = {{startup.place.instance, encode_as_text(startup)}}};
     bool has_ended = false;
     repeat_until([&] {
       for (const Bytes& bytes : channel.serve(steady_now())) {
@@ -142,7 +142,7 @@ TEST_F(HostilePeer, The_users_launcher_changes_all_of_that_wherever_it_is_found)
 TEST_F(HostilePeer, It_chooses_no_path_but_may_change_other_settings) {
   StartupMessage startup{.settings = {{"checkpoint.dir", "saved"}, {"cluster.min_nodes", "3"}},
                          .flags = {.run_folder = "run", .run_id = "1"}};
-  const Welcome named{.startup = as_text(encode(startup)),
+  const Welcome named{.startup = encode_as_text(startup),
                       .pathless_settings = EngineSettings::parse({}).config().pathless};
   EXPECT_TRUE(restrict_to(named, startup).empty());
 
@@ -166,7 +166,7 @@ TEST_F(HostilePeer, It_chooses_no_path_but_may_change_other_settings) {
   EXPECT_EQ(settings, "checkpoint.dir=saved cluster.min_nodes=1 data.train=.inputs/0/a.csv ");
   EXPECT_EQ(startup.flags.run_id, "1");
   EXPECT_EQ(startup.flags.resume.path, "run/checkpoints/ckpt-000007");
-  EXPECT_EQ(as_text(encode(startup)).find("/etc"), std::string::npos);
+  EXPECT_EQ(encode_as_text(startup).find("/etc"), std::string::npos);
 
   startup.flags.resume = {.path = "/"};
   restrict_to(named, startup);

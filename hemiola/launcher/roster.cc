@@ -68,7 +68,7 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
 }
 
 SavedAttempt Roster::to_save() const {
-  SavedAttempt saved{attempt_, as_text(encode(common_)), max_nodes_, membership_};
+  SavedAttempt saved{attempt_, encode_as_text(common_), max_nodes_, membership_};
   saved.retired.assign(retired_.begin(), retired_.end());
   for (const auto& [node, p] : processes_) {
     const uint32_t local_rank = places_.contains(node) ? places_.at(node).local_rank : 0;
@@ -649,7 +649,7 @@ void Roster::start(StartupMessage startup) {
   processes_[node] = {machine,
                       state,
                       {.instance = where.instance,
-                       .startup = as_text(encode(startup)),
+                       .startup = encode_as_text(startup),
                        .slot = places_.at(node).local_rank}};
   if (node == 0 && machine == leader_ && membership_.nodes() == 0)
     leading_instance_ = where.instance;

@@ -186,7 +186,7 @@ class ModelFleet {
     agent.orders = orders;
     if (orders.membership.generation == Generation{0})
       agent.started = std::exchange(agent.orders.membership.members, {});
-    const std::string text = as_text(encode_membership(agent.orders.membership));
+    const std::string text = encode_as_text(agent.orders.membership);
     const std::pair key(orders.attempt, orders.membership.generation);
     require(published_.emplace(key, text).first->second == text, "two memberships");
     for (const Orders::Peer& peer : orders.peers) {

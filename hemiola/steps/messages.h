@@ -1,5 +1,6 @@
 // The messages of exact and local steps, except those in chunked_sum.h, machines.h,
-// result_digest.h, state_transfer.h and rows/. They travel over reliable streams. A NodeId here is
+// result_digest.h, state_transfer.h and rows/. They travel over reliable streams. Checkpoints have
+// OpenStep and StepOutcome too, so their fields must not change. A NodeId here is
 // a rank. decode() throws Error for a malformed body.
 #pragma once
 
@@ -8,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/fields.h"
 #include "hemiola/core/types.h"
-#include "hemiola/core/wire.h"
 #include "hemiola/error.h"
 #include "hemiola/exact_steps.h"
 #include "hemiola/steps/fixed_point.h"
@@ -28,8 +29,7 @@ struct OpenStep {
   uint32_t repeats = 0;
   std::vector<Range> ranges;  // by tensor
 
-  void write(Writer& out) const;
-  static OpenStep read(Reader& in);
+  auto fields() { return std::tie(step, repeats, ranges); }
 };
 
 // A micro-batch that a node has added to its sum. For an averaged tensor, `largest` includes the
@@ -45,16 +45,14 @@ struct MicroBatchReport {
   std::vector<Exponent> largest;
   uint64_t row_bytes = 0;  // of the rows' gradients
 
-  void write(Writer& out) const;
-  static MicroBatchReport read(Reader& in);
+  auto fields() { return std::tie(index, examples, weight, values, largest, row_bytes); }
 };
 
 // Kind::micro_batches_added, node -> leader.
 struct MicroBatchesAdded {
   std::vector<MicroBatchReport> reports;
 
-  void write(Writer& out) const;
-  static MicroBatchesAdded read(Reader& in);
+  auto fields() { return std::tie(reports); }
 };
 
 // How far ahead the leader has planned local steps.
@@ -74,8 +72,9 @@ struct StepStatus {
   bool needs_audit = false;        // it has had none, or its last one was interrupted
   RowStatus rows = {};
 
-  void write(Writer& out) const;
-  static StepStatus read(Reader& in);
+  auto fields() {
+    return std::tie(has_model, open, added, planning, micro_batch_seconds, needs_audit, rows);
+  }
 };
 
 // Whose model is replaced if it has drifted from that of most machines. The leader's is the one
@@ -99,16 +98,17 @@ struct Arrival {
   std::string loop = {};
 
   bool is_step() const { return micro_batches > 0; }
-  void write(Writer& out) const;
-  static Arrival read(Reader& in);
+  auto fields() {
+    return std::tie(operations_done, steps_done, micro_batches, model, rest.hash, rest.norms,
+                    repair, can_afford_repair, promises_equal_bits, wants_pause, loop);
+  }
 };
 
 // Kind::proceed, leader -> node, answers an Arrival.
 struct Proceed {
   Duration time_of_transfers;  // of states, so far at this position
 
-  void write(Writer& out) const { out.put(time_of_transfers); }
-  static Proceed read(Reader& in) { return {in.get<Duration>()}; }
+  auto fields() { return std::tie(time_of_transfers); }
 };
 
 // Kind::send_state, leader -> a node whose program waits after its Arrival.
@@ -116,8 +116,7 @@ struct SendState {
   uint32_t transfer = 0;  // counts them in this generation
   std::vector<NodeId> to;
 
-  void write(Writer& out) const;
-  static SendState read(Reader& in);
+  auto fields() { return std::tie(transfer, to); }
 };
 
 // Kind::steps_failed, leader -> node: the node cannot continue.
@@ -125,8 +124,7 @@ struct StepsFailed {
   std::string why;
   ErrorCode code = ErrorCode::invalid_input;
 
-  void write(Writer& out) const;
-  static StepsFailed read(Reader& in);
+  auto fields() { return std::tie(why, code); }
 };
 
 // Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
@@ -137,8 +135,7 @@ struct Assignment {
   std::vector<UpcomingMicroBatch> upcoming;
   std::vector<uint32_t> leased = {};
 
-  void write(Writer& out) const;
-  static Assignment read(Reader& in);
+  auto fields() { return std::tie(index, upcoming, leased); }
 };
 
 // Kind::audit_request, leader -> node: compute this micro-batch of the open step before any other,
@@ -147,8 +144,7 @@ struct AuditRequest {
   uint32_t index = 0;
   bool is_to_all = false;
 
-  void write(Writer& out) const;
-  static AuditRequest read(Reader& in);
+  auto fields() { return std::tie(index, is_to_all); }
 };
 
 // Kind::lease_returned, node -> leader, answers Kind::revoke_lease, which has no body. The node
@@ -157,8 +153,7 @@ struct AuditRequest {
 struct LeaseReturned {
   uint32_t count = 0;
 
-  void write(Writer& out) const;
-  static LeaseReturned read(Reader& in);
+  auto fields() { return std::tie(count); }
 };
 
 // Kind::claim, node -> leader, and Kind::claim_answer, leader -> node.
@@ -172,8 +167,7 @@ struct Claim {
   Duration spent = {};
   bool accepted = false;  // in the answer
 
-  void write(Writer& out) const;
-  static Claim read(Reader& in);
+  auto fields() { return std::tie(step, index, ends_lease, computed, spent, accepted); }
 };
 
 // Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. The message has all
@@ -185,8 +179,9 @@ struct StepOutcome {
   // All programs should wait for each other before the next step, to write a checkpoint or to stop.
   bool pause = false;
 
-  void write(Writer& out) const;
-  static StepOutcome read(Reader& in);
+  auto fields() {
+    return std::tie(micro_batches, totals.examples, totals.weight, totals.values, largest, pause);
+  }
 };
 
 // Kind::local_step_begun, node -> leader.
@@ -196,8 +191,7 @@ struct LocalStepBegun {
   bool wants_pause = false;        // asks the leader to set LocalPlanning::pause_at
   double micro_batch_seconds = 0;  // in the previous step, with the optimizer; 0: not measured
 
-  void write(Writer& out) const;
-  static LocalStepBegun read(Reader& in);
+  auto fields() { return std::tie(step, micro_batches, wants_pause, micro_batch_seconds); }
 };
 
 // The micro-batches `first` to `end` - 1 of a step that has `total` micro-batches.
@@ -221,29 +215,23 @@ struct LocalStepPlan {
   LocalPlanning planning;
   Share share;
 
-  void write(Writer& out) const;
-  static LocalStepPlan read(Reader& in);
+  auto fields() { return std::tie(planning, share); }
 };
 
 // Kind::state_received and Kind::copies_received (both node -> leader) have no body, nor have
 // Kind::discard_sum and its answer Kind::sum_discarded. Kind::convictions and Kind::other_bits
 // (both leader -> all) are in core/conviction.h.
 
-void require_well_formed(bool is_valid);
-
-template <class Message>
-Bytes encode(const Message& message) {
-  Writer out;
-  message.write(out);
-  return std::move(out).take();
+inline void require_well_formed(bool is_valid) {
+  if (is_valid) return;
+  throw Error("another node sent a malformed message during exact steps", ErrorCode::job_failed);
 }
 
 template <class Message>
 Message decode(const Bytes& body) {
-  Reader in(body);
-  Message message = Message::read(in);
-  require_well_formed(in.finished());
-  return message;
+  std::optional<Message> message = try_decode<Message>(body);
+  require_well_formed(message.has_value());
+  return std::move(*message);
 }
 
 }  // namespace hemiola::steps

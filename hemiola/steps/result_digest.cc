@@ -38,20 +38,6 @@ bool ResultDigest::is_finite() const {
   return std::ranges::all_of(sketch, is_finite) && std::ranges::all_of(norms, is_finite);
 }
 
-void ResultDigest::write(Writer& out) const {
-  out.put(hash)
-      .put_all<double>(sketch)
-      .put_all<double>(norms)
-      .put_all<double>(sample)
-      .put(rounding)
-      .put(last_good_step);
-  out.put(least_norm).put(is_newcomer);
-}
-ResultDigest ResultDigest::read(Reader& in) {
-  return {in.get<uint64_t>(), in.get_all<double>(), in.get_all<double>(), in.get_all<double>(),
-          in.get<uint64_t>(), in.get<uint64_t>(),   in.get<double>(),     in.get<bool>()};
-}
-
 // The 1 keeps a tensor that is almost zero from being far from another.
 double distance(std::span<const double> norms, std::span<const double> other_norms) {
   double largest = 0;
@@ -80,14 +66,6 @@ double distance(const ResultDigest& a, const ResultDigest& b) {
 bool differ_only_by_drift(const ResultDigest& a, const ResultDigest& b) {
   return std::max(distance(a, b), distance({a.hash, a.sample}, ResultDigest{b.hash, b.sample})) <=
          kLargestDrift;
-}
-
-void AuditAnswer::write(Writer& out) const {
-  digest.write(out);
-  out.put_all<Exponent>(largest).put(expects_overflow).put(spent);
-}
-AuditAnswer AuditAnswer::read(Reader& in) {
-  return {ResultDigest::read(in), in.get_all<Exponent>(), in.get<bool>(), in.get<Duration>()};
 }
 
 Exponent largest_of_gradient(std::span<const Exponent> largest,

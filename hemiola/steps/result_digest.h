@@ -26,8 +26,9 @@ struct ResultDigest {
   bool is_newcomer = false;  // it has joined the job, and none of its work has counted yet
 
   bool is_finite() const;
-  void write(Writer& out) const;
-  static ResultDigest read(Reader& in);
+  auto fields() {
+    return std::tie(hash, sketch, norms, sample, rounding, last_good_step, least_norm, is_newcomer);
+  }
 };
 
 // Both are relative to the larger result. Between norms it is the largest of those of finite
@@ -68,8 +69,7 @@ struct AuditAnswer {
   bool expects_overflow = false;  // see ExactModel
   Duration spent = {};
 
-  void write(Writer& out) const;
-  static AuditAnswer read(Reader& in);
+  auto fields() { return std::tie(digest, largest, expects_overflow, spent); }
 };
 
 // The error of a gradient does not shrink with it as the model converges. So it is measured against

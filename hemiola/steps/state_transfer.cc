@@ -21,7 +21,7 @@ void StateTransfer::give(const SendState& order, std::vector<std::span<const std
   uint64_t& size = giving_->size;
   for (const auto& part : giving_->parts) giving_->ends.push_back(size += part.size());
   Writer offer;
-  order.write(offer);
+  put_fields(offer, order);
   const Bytes body = std::move(offer.put(size).put_text(note)).take();
   for (const NodeId receiver : order.to) out.send(receiver, Kind::state_offer, body);
 }
@@ -68,7 +68,8 @@ std::optional<Snapshot> StateTransfer::on_message(const Envelope& message, Insta
 
 void StateTransfer::on_offer(const Envelope& message, Outbox& out) {
   Reader in(message.body);
-  const SendState order = SendState::read(in);
+  SendState order;
+  get_fields(in, order);
   copy_ = {order.transfer,
            message.from,
            in.get<uint64_t>(),

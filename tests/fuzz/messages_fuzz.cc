@@ -23,8 +23,8 @@ using namespace hemiola;
 
 template <class Message>
 void round_trip(const Bytes& body) {
-  const auto message = Message::decode(body);
-  if (message) HEMIOLA_CHECK(std::ranges::equal(message->encode().span(), body.span()));
+  const auto message = try_decode<Message>(body);
+  if (message) HEMIOLA_CHECK(std::ranges::equal(encode(*message).span(), body.span()));
 }
 
 template <class Message>
@@ -36,13 +36,13 @@ void round_trip_with_id(const Bytes& body) {
 
 // A Join with another wire version is only partly decoded, so it cannot be encoded again.
 void join(const Bytes& body) {
-  const auto message = Join::decode(body);
+  const auto message = decode_join(body);
   if (message && message->version == kWireVersion) round_trip<Join>(body);
 }
 
 void membership(const Bytes& body) {
-  const auto read = decode_membership(body);
-  if (read) HEMIOLA_CHECK(std::ranges::equal(encode_membership(*read).span(), body.span()));
+  const auto read = try_decode<Membership>(body);
+  if (read) HEMIOLA_CHECK(std::ranges::equal(encode(*read).span(), body.span()));
 }
 
 struct TableKind {

@@ -106,7 +106,7 @@ void Watch::handle_notice(WatchedProcess& process, const Notice& notice) {
   if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
     if (on_membership) on_membership();
     const uint32_t generation = changed->membership.generation.value;
-    const Bytes body = encode_membership(changed->membership);
+    const Bytes body = encode(changed->membership);
     const std::vector<std::byte> bytes(body.span().begin(), body.span().end());
     const auto [at, first] = memberships_.try_emplace(generation, bytes);
     if (!first && at->second != bytes) {

@@ -113,7 +113,7 @@ void MembershipPlanner::submit(Membership next, Instant now, Outbox& out) {
     out.proposals.push_back({membership_.generation, next});
     return;
   }
-  const Bytes body = encode_membership(next);
+  const Bytes body = encode(next);
   for (const Member& m : next.members) out.send(m.node, Kind::membership, body);
 }
 

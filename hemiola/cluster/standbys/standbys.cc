@@ -151,7 +151,7 @@ void Standbys::bar_if_in_debt(const Join& join, Instant now, Outbox& out) {
   const auto [told, is_news] = barred_.try_emplace(join.rank);
   if (is_news) out.log(Level::warning, text);
   if (std::exchange(told->second, text) != text)
-    out.send(join.rank, Kind::standby, Standby{text}.encode());
+    out.send(join.rank, Kind::standby, encode(Standby{text}));
 }
 
 void Standbys::bar_debtors(const std::map<NodeId, Join>& joining, Instant now, Outbox& out) {
@@ -173,7 +173,7 @@ void Standbys::on_join(NodeId node, const Join& join, Instant now, Outbox& out) 
   if (barred_.contains(node)) return;
   const auto found = records_.find(join.domain.machine);
   if (found == records_.end() || found->second.standing.verdict.outcome != Outcome::waits) return;
-  out.send(node, Kind::standby, Standby{found->second.standing.text}.encode());
+  out.send(node, Kind::standby, encode(Standby{found->second.standing.text}));
 }
 
 bool Standbys::admits(const Join& join) const {
@@ -264,7 +264,7 @@ void Standbys::begin_probe(const std::vector<MachineId>& ids, size_t machine, bo
   has_probed_ = true;
   probe_ = {ids[machine], is_from_second, records_[ids[is_from_second ? 1 : 0]].nodes[0],
             records_[ids[machine]].nodes[0], now};
-  out.send(probe_->from, Kind::measure_link, LinkMeasured{probe_->to}.encode());
+  out.send(probe_->from, Kind::measure_link, encode(LinkMeasured{probe_->to}));
 }
 
 bool Standbys::is_confirmed(Record& record, const Verdict& verdict, Instant now) const {
@@ -385,7 +385,7 @@ void Standbys::apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, s
   if (standing.is_news) {
     record.knows_of_single_holder = is_alone;
     for (const NodeId node : record.nodes)
-      out.send(node, Kind::standby, Standby{standing.text}.encode());
+      out.send(node, Kind::standby, encode(Standby{standing.text}));
   }
   if (machine.role == Role::standby) return;
   dismiss(record, verdict, now);

@@ -62,7 +62,7 @@ void ProgressLog::start_over() {
 
 void ProgressLog::encode(Writer& out) const {
   out.put(pass_).put_text(position_).put(concluded_);
-  hemiola::encode(out, last_);
+  put_fields(out, last_);
   out.put(static_cast<uint32_t>(done_.size()));
   for (const auto& [block, values] : done_) out.put(block).put_all(std::span(values));
   history_.encode(out);
@@ -74,37 +74,16 @@ ProgressLog ProgressLog::decode(Reader& in) {
   log.position_ = in.get_text();
   log.concluded_ = in.get<Concluded>();
   if (log.concluded_ > Concluded::complete) in.fail();
-  log.last_ = decode_totals(in);
-  for (BlockDone& done : decode_blocks(in)) {
+  get_fields(in, log.last_);
+  std::vector<BlockDone> blocks;
+  get_fields(in, blocks);
+  for (BlockDone& done : blocks) {
     // Blocks must ascend on the wire, so that every log has exactly one encoding.
     if (!log.done_.empty() && done.block <= log.done_.rbegin()->first) in.fail();
     log.done_.emplace_hint(log.done_.end(), done.block, std::move(done.values));
   }
   log.history_ = History::decode(in);
   return log;
-}
-
-void encode(Writer& out, const std::vector<BlockDone>& blocks) {
-  out.put(static_cast<uint32_t>(blocks.size()));
-  for (const BlockDone& b : blocks) out.put(b.block).put_all(std::span(b.values));
-}
-
-std::vector<BlockDone> decode_blocks(Reader& in) {
-  std::vector<BlockDone> blocks;
-  const auto count = in.get<uint32_t>();
-  for (uint32_t i = 0; i < count && in.ok(); ++i) {
-    const auto block = in.get<uint32_t>();
-    blocks.push_back({block, in.get_all<double>()});
-  }
-  return blocks;
-}
-
-void encode(Writer& out, const PassTotals& totals) {
-  out.put_all(std::span(totals.blocks)).put_all(std::span(totals.reduced)).put(totals.ended);
-}
-
-PassTotals decode_totals(Reader& in) {
-  return {in.get_all<double>(), in.get_all<double>(), in.get<double>()};
 }
 
 }  // namespace hemiola

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "hemiola/cluster/membership/history.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/core/types.h"
-#include "hemiola/core/wire.h"
 
 namespace hemiola {
 
@@ -20,12 +20,16 @@ namespace hemiola {
 struct BlockDone {
   uint32_t block = 0;
   std::vector<double> values;
+
+  auto fields() { return std::tie(block, values); }
 };
 
 struct PassTotals {
   std::vector<double> blocks;   // the values of its blocks, summed in order of block number
   std::vector<double> reduced;  // the result of the Reduce that ends the pass
   double ended = 0;             // when the pass ended, in seconds since the job began
+
+  auto fields() { return std::tie(blocks, reduced, ended); }
 };
 
 // Whether the job's results, such as the model and the summary, are on disk, and if so whether the
@@ -90,10 +94,5 @@ class ProgressLog {
   std::map<uint32_t, std::vector<double>> done_;
   History history_;
 };
-
-void encode(Writer& out, const std::vector<BlockDone>& blocks);
-std::vector<BlockDone> decode_blocks(Reader& in);
-void encode(Writer& out, const PassTotals& totals);
-PassTotals decode_totals(Reader& in);
 
 }  // namespace hemiola

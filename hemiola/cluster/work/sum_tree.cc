@@ -42,7 +42,7 @@ std::string SumTree::add(ReducePart part, Outbox& out) {
     if (!result.sum) return result.error;
     part = std::move(*result.sum);
   }
-  out.send(parent_, Kind::reduce_part, part.encode());
+  out.send(parent_, Kind::reduce_part, encode(part));
   if (!parent_is_leader_) unanswered_.push_back(std::move(part));
   return {};
 }
@@ -60,7 +60,7 @@ void SumTree::on_link_restored(NodeId peer, Outbox& out) {
   if (peer != parent_) return;
   for (ReducePart& part : unanswered_) {
     part.resent = true;
-    out.send(parent_, Kind::reduce_part, part.encode());
+    out.send(parent_, Kind::reduce_part, encode(part));
   }
 }
 

@@ -123,14 +123,14 @@ std::optional<WorkCoordinator::OtherPlan> WorkCoordinator::on_want_block(const W
   if (want.pass == training_pass_ && examples > 0)
     pass_meter_.on_assigned(want.pass, *membership_.rank_of(node), given.size(),
                             examples / examples_in_plan_, now);
-  out.send(node, Kind::give_block, GiveBlock{want.worker, want.pass, given}.encode());
+  out.send(node, Kind::give_block, encode(GiveBlock{want.worker, want.pass, given}));
   return {};
 }
 
 void WorkCoordinator::refuse_block(const WantBlock& want, Outbox& out) {
   const bool blocks_withheld = !knows_plan_of(want.pass) || scheduler().any_left(want.pass);
   out.send(node_of(want.worker, membership_), Kind::give_block,
-           GiveBlock{want.worker, want.pass, {}, blocks_withheld}.encode());
+           encode(GiveBlock{want.worker, want.pass, {}, blocks_withheld}));
 }
 
 void WorkCoordinator::stop(Outbox& out) {
@@ -172,7 +172,7 @@ void WorkCoordinator::announce_sum_if_due(Instant now, Outbox& out) {
   } else {
     sum.totals.reduced = std::move(total.values);
   }
-  out.send(options_.self, Kind::reduce_sum, sum.encode());
+  out.send(options_.self, Kind::reduce_sum, encode(sum));
 }
 
 // One late worker holds up the part of its whole subtree. The heartbeats show which nodes of that

@@ -28,7 +28,7 @@ class BlockRequests : public testing::Test {
   std::vector<size_t> answers() const {
     std::vector<size_t> sizes;
     for (const Outbox::Send& send : out_.sends) {
-      sizes.push_back(GiveBlock::decode(send.body).value().blocks.size());
+      sizes.push_back(try_decode<GiveBlock>(send.body).value().blocks.size());
     }
     return sizes;
   }

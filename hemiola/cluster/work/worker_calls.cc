@@ -64,7 +64,7 @@ void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, bool 
                               Outbox& out) {
   if (done.empty()) return;
   const BlocksDone message{pass, std::exchange(done, {})};
-  const Bytes body = message.encode();
+  const Bytes body = encode(message);
   ++block_reports_;
   std::set<uint32_t> ranks{0, backup_ranks_[0]};
   if (to_backup) ranks.insert(backup_ranks_[membership_.rank_of(options_.self).value()]);
@@ -89,7 +89,7 @@ void WorkerCalls::request_blocks(NextBlock& call, Outbox& out) {
   const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
   const WantBlock want{call.worker, call.pass,       call.seed,       blocks,
                        plan_hash_,  call.unfinished, call.max_blocks, call.may_stop};
-  out.send(leader(), Kind::want_block, want.encode());
+  out.send(leader(), Kind::want_block, encode(want));
 }
 
 void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out) {
@@ -115,7 +115,7 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
 
 void WorkerCalls::pause_fixed_blocks(uint32_t pass, Outbox& out) {
   if (std::exchange(paused_pass_, pass) == pass) return;
-  const Bytes body = GiveBlock{kNoWorker, pass, {}, true}.encode();
+  const Bytes body = encode(GiveBlock{kNoWorker, pass, {}, true});
   for (const Member& member : membership_.members) {
     if (member.node != options_.self) out.send(member.node, Kind::give_block, body);
   }
@@ -131,7 +131,7 @@ ReducePart WorkerCalls::reduce(Reduce& call, Outbox& out) {
 
 void WorkerCalls::finish(ClusterCall& call, Outbox& out) {
   pending_.push_back(&call);
-  out.send(leader(), Kind::finished, Finished{call.worker}.encode());
+  out.send(leader(), Kind::finished, encode(Finished{call.worker}));
 }
 
 void WorkerCalls::on_blocks_done(const BlocksDone& done) {

@@ -26,17 +26,6 @@ uint64_t hash_of_processor() {
   return hash_bytes(text);
 }
 
-std::string as_text(const auto& message) {
-  const Bytes bytes = steps::encode(message);
-  return std::string(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
-}
-
-template <class Message>
-Message from_text(std::string_view text) {
-  Reader in(std::as_bytes(std::span(text)));
-  return Message::read(in);
-}
-
 }  // namespace
 
 Instant busy_time(WorkerGeneration& generation) {
@@ -47,16 +36,18 @@ ProgramModel::ProgramModel(const BorrowedReplicas& replicas, Variables& variable
     : replicas_(replicas) {
   variables.add_counters("steps", steps_done_);
   variables.add_counters("first gradient", first_exponent_);
-  variables.add(
-      "hemiola: convictions",
-      {[this] { return as_text(Convictions{convictions}); },
-       [this](std::string_view saved) { convictions = from_text<Convictions>(saved).all; }, true});
-  variables.add("hemiola: other bits", {[this] { return other_bits ? as_text(*other_bits) : ""; },
-                                        [this](std::string_view saved) {
-                                          if (!saved.empty())
-                                            other_bits = from_text<OtherBits>(saved);
-                                        },
-                                        true});
+  variables.add("hemiola: convictions",
+                {[this] { return encode_as_text(Convictions{convictions}); },
+                 [this](std::string_view saved) {
+                   convictions = try_decode<Convictions>(saved).value_or(Convictions{}).all;
+                 },
+                 true});
+  variables.add("hemiola: other bits",
+                {[this] { return other_bits ? encode_as_text(*other_bits) : ""; },
+                 [this](std::string_view saved) {
+                   if (!saved.empty()) other_bits = try_decode<OtherBits>(saved);
+                 },
+                 true});
 }
 
 void ProgramModel::fetch(WorkerGeneration& generation) {
@@ -100,7 +91,7 @@ ProgramState ProgramModel::state() const {
   if (is_local()) open.step = steps_done_;
   const StateNote note{digest_of(model_, model_.identity), std::move(open),
                        micro_batches_ > 0 || fetched_, outcome_};
-  return {model_.state_file, model_.save(), encode_state_note(note),
+  return {model_.state_file, model_.save(), encode_as_text(note),
           is_behind ? grid.state_before_commit() : grid.state()};
 }
 

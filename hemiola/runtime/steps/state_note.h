@@ -13,12 +13,13 @@ struct StateNote {
   steps::OpenStep open;
   bool is_in_step = false;  // the program had begun that step's micro-batches
   steps::StepOutcome last_step;
+
+  auto fields() { return std::tie(model_digest, open, is_in_step, last_step); }
 };
 
 // Of the tensors' names and sizes, and of one of the model's identities.
 uint64_t digest_of(const ExactModel& model, const std::string& identity);
 
-std::string encode_state_note(const StateNote& note);
 // Throws Error if the bytes are damaged.
 StateNote decode_state_note(const std::string& bytes);
 

@@ -15,9 +15,7 @@ constexpr const char* kOfEveryEpoch = "the fingerprints of every epoch";
 
 // Sums and their kept results consist of doubles, each of which holds a word of the encoding.
 std::vector<double> as_numbers(const Fingerprints& fingerprints) {
-  Writer out;
-  write(out, fingerprints);
-  const Bytes bytes = std::move(out).take();
+  const Bytes bytes = encode(fingerprints);
   std::vector<uint32_t> words((bytes.size() + 3) / 4);
   std::memcpy(words.data(), bytes.data(), bytes.size());
   return {words.begin(), words.end()};
@@ -28,7 +26,9 @@ Fingerprints as_fingerprints(const auto& numbers) {
   for (const double number : numbers)  // a checkpoint may come from a stranger
     words.push_back(number >= 0 && number <= UINT32_MAX ? static_cast<uint32_t>(number) : 0);
   Reader in(std::as_bytes(std::span(words)));
-  return read_fingerprints(in);
+  Fingerprints fingerprints;
+  get_fields(in, fingerprints);
+  return fingerprints;
 }
 
 // Collective. Whether more machines agree with the leader than have members that do not.

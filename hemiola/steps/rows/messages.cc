@@ -13,13 +13,6 @@ void RowPlan::carry_out_moves() {
     *std::ranges::find(holders[move.partition], move.replaced) = move.receiver;
 }
 
-void RowPlan::write(Writer& out) const { out.put_all<Holders>(holders).put_all<Move>(moves); }
-RowPlan RowPlan::read(Reader& in) {
-  RowPlan plan{in.get_all<Holders>(), in.get_all<Move>()};
-  if (plan.holders.size() != kPartitions) in.fail();
-  return plan;
-}
-
 void RowGradient::set_to_sum(const table::KeyBatch& batch,
                              std::span<const std::span<const float>> terms, size_t dim) {
   keys.assign(batch.keys.begin(), batch.keys.end());

@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "hemiola/core/wire.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/table/store/key_batch.h"
 
 namespace hemiola::steps {
@@ -33,8 +33,8 @@ struct RowPlan {
   std::vector<Move> moves = {};
 
   void carry_out_moves();
-  void write(Writer& out) const;
-  static RowPlan read(Reader& in);
+  auto fields() { return std::tie(holders, moves); }
+  bool is_valid() const { return holders.size() == kPartitions; }
 };
 
 // Kind::row_authors, leader -> all, when the all-reduce begins.
@@ -42,8 +42,7 @@ struct RowAuthors {
   std::vector<NodeId> nodes;  // by micro-batch: the node whose gradients count
   double weight = 0;          // of the whole step
 
-  void write(Writer& out) const { out.put_all<NodeId>(nodes).put(weight); }
-  static RowAuthors read(Reader& in) { return {in.get_all<NodeId>(), in.get<double>()}; }
+  auto fields() { return std::tie(nodes, weight); }
 };
 
 struct RowMemory {
@@ -58,8 +57,7 @@ struct RowResult {
   // Each is of a few rows of one partition, which the step chooses, or 0 if the node lacks it.
   std::array<uint64_t, 16> hashes = {};
 
-  void write(Writer& out) const { out.put(*this); }
-  static RowResult read(Reader& in) { return in.get<RowResult>(); }
+  auto fields() { return std::tie(memory, hashes); }
 };
 
 // A part of StepStatus.

@@ -18,6 +18,8 @@ struct Fingerprint {
   // either process sets that to infinity, the hash may differ too.
   std::vector<double> values = {};
   double tolerance = 0;
+
+  bool is_valid() const { return kind <= Kind::precision; }
 };
 
 }  // namespace hemiola
