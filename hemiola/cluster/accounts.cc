@@ -42,10 +42,7 @@ void Accounts::on_membership(const Membership& membership, Instant now) {
     if (std::ranges::count(members_, key) > 0) continue;
     Account& account = accounts_[key];
     account.left_at = now;
-    if (account.serving > 0) {
-      account.balance -= account.serving;
-      account.cause = Cost::stall;
-    }
+    charge_service(key.first, key.second);
     changed_.insert(key);
     if (!account.has_worked)
       account.balance = std::min(account.balance, account.best_balance - kLeastCostOfFailure);
@@ -147,6 +144,12 @@ void Accounts::credit(const Key& key, double seconds) {
   const auto nodes = static_cast<double>(std::ranges::count(members_, key.first, &Key::first));
   account.balance = std::min(account.balance + saved, std::max(kMostCredit / nodes, kFirstCredit));
   account.best_balance = std::max(account.best_balance, account.balance);
+}
+
+void Accounts::charge_service(uint64_t machine, NodeId node) {
+  Account& account = accounts_[{machine, node}];
+  if (account.serving > 0) account.cause = Cost::stall;
+  account.balance -= std::exchange(account.serving, 0);
 }
 
 // The debt grows even if that has cost little, because each try restarts processes and makes news.

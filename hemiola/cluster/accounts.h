@@ -53,6 +53,9 @@ class Accounts {
   void on_step(const StepSample& step);
   // `members` is by rank, and empty for one that is silent.
   void on_tick(std::span<const std::optional<Activities>> members, Duration passed);
+  // Its work for the whole job has hung. A leader must call this for itself before its last
+  // heartbeat, because its successor has not counted that time.
+  void charge_service(uint64_t machine, NodeId node);
   // It has made the steps longer, by so much altogether. That cancels its credit.
   void charge_slowdown(NodeId node, double seconds);
 
