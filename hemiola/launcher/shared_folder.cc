@@ -13,6 +13,7 @@
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/io/untrusted.h"
+#include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::fleet {
 namespace {
