@@ -146,7 +146,8 @@ class MovePlanner {
   void copy(uint32_t partition, uint32_t receiver, uint32_t replaced) {
     if (receiver == kNobody || nodes_[receiver].received == most_) return;
     const uint32_t source = std::ranges::min(holders_[partition], {}, [&](uint32_t node) {
-      return node == kNobody ? UINT32_MAX : nodes_[node].sent;
+      if (node == kNobody || nodes_[node].sent == most_) return HUGE_VAL;
+      return (nodes_[node].sent + 1) / fleet_.nodes[node].speed;
     });
     if (source != kNobody && nodes_[source].sent == most_) return;
     if (source != kNobody) ++nodes_[source].sent;

@@ -89,6 +89,8 @@ void RowPlanner::commit(Instant now, Outbox& out) {
   hashes_.clear();
   const bool had_moves = is_copying();
   if (had_moves) adapt_rounds(now);
+  if (const auto before = std::exchange(committed_at_, now); before && !had_moves)
+    step_without_copies_ = now - *before;
   plan_.carry_out_moves();
   if (now >= next_round_ || fleet_.has_full_node()) plan_round(now, out);
   if (had_moves || is_copying()) send_plan(out);
@@ -96,9 +98,13 @@ void RowPlanner::commit(Instant now, Outbox& out) {
 
 // Nothing is held back while a node waits to leave, because its machine may be about to go.
 void RowPlanner::adapt_rounds(Instant now) {
-  const double took = std::max((round_ended_ - round_began_).seconds(), 1e-6);
+  // A node that is still busy with the previous step delays even the smallest round, but then the
+  // step is no longer for it.
+  const Duration step = now - round_began_;
+  const Duration cost = std::min(round_ended_ - round_began_, step - step_without_copies_);
+  const double took = std::max(cost.seconds(), 1e-6);
   const double wanted =
-      std::max(kShareOfTime * (now - round_began_).seconds(), shortest_round_.seconds());
+      std::max(kShareOfTime * step.seconds(), shortest_round_.seconds());
   round_bytes_ *= std::min(wanted / took, 2.0);
   const bool is_urgent = count_lacking(fleet_, plan_.holders, 1) > 0;
   next_round_ = is_urgent ? now : round_began_ + seconds(took / kShareOfTime);

@@ -2,7 +2,7 @@
 // paces the copying.
 //
 // A *round* of copies is part of a step, and delays its commit until they have arrived. A round
-// should take a quarter of a step, and if it takes longer, steps without copies follow.
+// should cost a quarter of a step, and if it costs more, steps without copies follow.
 #pragma once
 
 #include <map>
@@ -56,6 +56,8 @@ class RowPlanner {
   std::map<size_t, std::pair<NodeId, uint64_t>> hashes_;  // of the open step, by their index
 
   double round_bytes_;  // that one node may send or receive
+  std::optional<Instant> committed_at_;
+  Duration step_without_copies_;  // the latest, or 0
   Instant round_began_, round_ended_, next_round_;
   bool has_copied_ = false;  // since report_copies()
   bool has_warned_ = false;
