@@ -63,7 +63,7 @@ def main():
                         help="first search for the best learning rates, and write them into the "
                              "job files")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data",
-                        help="folder with kos/, wiki100m/, mnist/ and cifar10/")
+                        help="folder with nips/, ml-1m/, wiki100m/, mnist/ and cifar10/")
     parser.add_argument("--program", type=Path, default=ROOT / "build" / "hemiola")
     args = parser.parse_args()
     for name in set(args.works) - set(EXPERIMENTS):

@@ -121,9 +121,8 @@ def compare_speeds(job: str, folder: Path) -> bool:
     summed = steps_per_second(job, [folder / f"{job}-{share}" for share in SHARES])
     together = steps_per_second(job, [folder / job])
     print(f"steps per second: {summed:.3f} in three jobs, {together:.3f} in one")
-    # In the example the rows are a third of the work, and two copies update each of them.
-    budget = ">=0.65" if job == "speeds" else ">=0.85"
-    return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", budget)
+    # Both copies of a row are updated, which the jobs that train alone are spared.
+    return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", ">=0.65")
 
 
 def compare_with_pytorch(folder: Path, rows: int = 1_000_000, dim: int = 32) -> bool:

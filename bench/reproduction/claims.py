@@ -78,11 +78,11 @@ def groups(lab):
             and accuracy(failure[grouped]) > accuracy(fault_free[grouped]) - 0.01})
 
 
-def loss_by_round(summary):
-    """Returns points (rounds, test loss). A single worker has no rounds, so its steps of two
-    examples are counted instead."""
-    rounds = sum(summary["rounds"].values()) or summary["samples"] / 2
-    return [(rounds * e["epoch"] / len(summary["epochs"]), e["metrics"]["log_loss"])
+def loss_by_gradient(summary, batch=2):
+    """Returns points (gradients of a worker, test loss). Rounds would be no measure of work,
+    because one closes before most workers have a gradient."""
+    gradients = summary["samples"] / batch / summary["workers"]
+    return [(gradients * e["epoch"] / len(summary["epochs"]), e["metrics"]["log_loss"])
             for e in summary["epochs"]]
 
 
@@ -95,14 +95,24 @@ NETS = {"Fashion-MNIST, 32 hidden": ("fashion", "model.hidden=32", 0.82),
         "CIFAR-10, CNN": ("cifar10", "model.filters=8", 0.45)}
 
 
+def loss_curve(lab, case, args, batch=2):
+    def cost(summary):
+        return target_sort_key(loss_by_gradient(summary, batch), TARGET_LOSS)
+
+    args = [*data.images(lab, "fashion"), *args, f"train.batch_size={batch}"]
+    return loss_by_gradient(lab.run_at_best_rate("rounds", case, args, cost), batch)
+
+
 def backup(lab):
-    losses = {}
-    for n in [1, 16] if lab.short else [1, 2, 4, 8, 16]:
-        args = [*data.images(lab, "fashion"), "sync.scheme=backup_workers", f"--nodes={n}"]
-        losses[f"n = {n}"] = loss_by_round(lab.run_at_best_rate(
-            "rounds", f"n = {n}", args, lambda s: target_sort_key(loss_by_round(s), TARGET_LOSS)))
-    rounds = [target_reached_at(points, TARGET_LOSS) for points in losses.values()]
-    panels = [lines("Fashion-MNIST, softmax: n workers", "rounds", "test loss", losses,
+    sizes = [1, 16] if lab.short else [1, 2, 4, 8, 16, 32]
+    losses = {f"n = {n}": loss_curve(lab, f"n = {n}", ["sync.scheme=backup_workers", f"--nodes={n}"])
+              for n in sizes}
+    gradients = {n: target_reached_at(points, TARGET_LOSS)
+                 for n, points in zip(sizes, losses.values())}
+    # The ideal is one worker with the batches of all n.
+    ideal = [target_reached_at(loss_curve(lab, f"ideal, n = {n}", [], 2 * n), TARGET_LOSS)
+             for n in sizes if not lab.short]
+    panels = [lines("Fashion-MNIST, softmax: n workers", "gradients per worker", "test loss", losses,
                     TARGET_LOSS, "x")]
     table = [["seconds to the accuracy", "`consensus`", "`backup_workers`", "speedup"]]
     for name, (kind, layers, target) in list(NETS.items())[:1 if lab.short else None]:
@@ -118,12 +128,15 @@ def backup(lab):
         panels.append(lines(name, "seconds", "accuracy", curves, target))
         table.append([f"{name}, {target}", consensus_time, backup_time,
                       consensus_time / backup_time])
-    rounds_table = [["workers", *losses],
-                    [f"thousand rounds to loss {TARGET_LOSS}", *(r / 1e3 for r in rounds)]]
-    return Finding(svg([panels[:3], panels[3:]]), [rounds_table, table], {
-        "16 workers need less than a quarter of the rounds of one": 4 * rounds[-1] < rounds[0],
+    scaling = [[f"thousand gradients per worker to loss {TARGET_LOSS}", *losses],
+               ["`backup_workers`", *(count / 1e3 for count in gradients.values())],
+               ["ideal: one worker with n times the batch", *(count / 1e3 for count in ideal)]]
+    claims = {f"each of {n} workers needs under 2/{n} of the gradients of one":
+              n * gradients[n] < 2 * gradients[1] for n in sizes if n >= 16}
+    return Finding(svg([panels[:3], panels[3:]]), [scaling, table], claims | {
         "backup_workers reaches the accuracy over 1.2 times as fast as consensus, in the median":
-            median(row[3] for row in table[1:]) > 1.2})
+            median(row[3] for row in table[1:]) > 1.2},
+        refuted=[claim for claim in claims if claim.startswith("each of 32")])
 
 
 SCHEMES = ["bsp", "ssp(3)", "essp(3)", "async", "allreduce", "+ bf16", "+ quantise(4)",

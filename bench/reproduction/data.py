@@ -5,6 +5,7 @@ import collections
 import functools
 import gzip
 import itertools
+import operator
 import random
 import shutil
 import struct
@@ -26,14 +27,35 @@ def find_file(folder, pattern):
                           "docs/reference/reproduction.md says which data are needed")
 
 
-def blogs(lab):
-    """Returns the path of the KOS corpus, uncompressed."""
-    path = find_file(lab.data / "kos", "docword.kos.txt*")
-    return lab.file("kos", lambda: subprocess.check_output(["zstd", "-dcf", path]))
+def unpacked(lab, folder, pattern):
+    path = find_file(lab.data / folder, pattern)
+    return lab.file(folder, lambda: subprocess.check_output(["zstd", "-dcf", path]))
+
+
+def matrix(lab, users=10_000, items=1000, cells=1_000_000, rank=8, skew=1.1):
+    """Returns the paths of training and test ratings, by the recipe of NuPS at a thousandth of its
+    rows, columns and entries. A cell that is drawn again counts once, so no item has over 1 %."""
+    @functools.cache
+    def ratings():
+        rng = random.Random(1)
+        sides = [(rng.sample(range(count), count),
+                  list(itertools.accumulate(place ** -skew for place in range(1, count + 1))))
+                 for count in (users, items)]
+        drawn = {}
+        while len(drawn) < cells:
+            drawn |= dict.fromkeys(zip(*(rng.choices(ids, cum_weights=weights, k=cells // 4)
+                                         for ids, weights in sides)))
+        left, right = ([[rng.gauss(0, rank ** -0.25) for _ in range(rank)] for _ in range(count)]
+                       for count in (users, items))
+        return [f"{u}\t{i}\t{sum(map(operator.mul, left[u], right[i])) + rng.gauss(0, 0.1):.4f}\n"
+                for u, i in rng.sample(list(drawn)[:cells], cells)]
+
+    return (lab.file(f"matrix-{cells}-train", lambda: "".join(ratings()[cells // 100:]).encode()),
+            lab.file(f"matrix-{cells}-test", lambda: "".join(ratings()[:cells // 100]).encode()))
 
 
 def generated_documents(lab, documents=400, length=100, words=2000, topics=16):
-    """Returns the path of a corpus in the format of blogs(), with two topics in each document."""
+    """Returns the path of a corpus in UCI's format, with two topics in each document."""
     rng = random.Random(1)
     zipf = list(itertools.accumulate(1 / rank for rank in range(1, words + 1)))
     rankings = [rng.sample(range(1, words + 1), words) for _ in range(topics)]

@@ -1,11 +1,10 @@
 // One simulated run of staleness.py: LDA by collapsed Gibbs sampling on a table of counts. Workers
 // keep their documents, advance their clock after each tenth of them, and meet at no barrier.
 //
-//   ssp_lda DOCWORD_FILE NODES SCHEME MBIT STALL_CHANCE SEED TARGET SECONDS
+//   ssp_lda DOCWORD_FILE NODES SCHEME MBIT SEED TARGET SECONDS [prefetch]
 //
 // It stops at the log-likelihood TARGET or after SECONDS, and prints a JSON list of points
-// [seconds, passes over the data, log-likelihood per token]. A step that stalls takes six times as
-// long as the mean step, as in backup.toml.
+// [seconds, passes over the data, log-likelihood per token].
 //
 // A barrier for evaluation would itself bound the staleness. All simulated workers are in one
 // process, so they also keep the true counts outside the table. The end of a run compares the two.
@@ -24,9 +23,9 @@
 namespace hemiola::bench {
 namespace {
 
-constexpr size_t kTopics = 16, kClocksPerPass = 10;
+constexpr size_t kTopics = 100, kClocksPerPass = 10;
 constexpr float kAlpha = 0.1F, kBeta = 0.01F;
-constexpr double kSecondsPerToken = 1e-6, kStepsPerStall = 5;
+constexpr double kSecondsPerToken = 1e-6;
 
 using Counts = std::array<float, kTopics>;
 
@@ -45,10 +44,6 @@ struct Corpus {
   std::vector<Counts> by_word, by_document;
 
   float beta_sum() const { return kBeta * static_cast<float>(by_word.size() - 1); }
-  double tokens_per_batch() const {
-    return std::reduce(by_word[0].begin(), by_word[0].end(), 0.0) /
-           static_cast<double>(batches.size());
-  }
 
   void count(const Batch& batch, const Batch::Token& token, float change) {
     by_word[0][token.topic] += change;
@@ -153,16 +148,18 @@ class Monitor {
   bool is_done_ = false;
 };
 
-void train(Run& run, Corpus& corpus, Monitor& monitor, Random& random) {
+void train(Run& run, Corpus& corpus, Monitor& monitor, Random& random, bool prefetches) {
   const Table table = run.table("counts", {.rows = corpus.by_word.size(), .dim = kTopics});
   std::vector<uint64_t> keys(corpus.by_word.size());
   std::iota(keys.begin(), keys.end(), 0);
   if (run.id() == 0) push_changed(table, keys, corpus.by_word);
   run.barrier();
   const double begin = run.now();
+  const auto batches = std::span(corpus.batches).subspan(run.id() * kClocksPerPass);
   for (size_t clock = 0; !monitor.is_done(); ++clock) {
-    Batch& batch = corpus.batches[run.id() * kClocksPerPass + clock % kClocksPerPass];
+    Batch& batch = batches[clock % kClocksPerPass];
     resample(corpus, batch, table, random);
+    if (prefetches) table.prefetch(batches[(clock + 1) % kClocksPerPass].keys);
     run.step(batch.tokens.size());
     monitor.on_clock(corpus, run.now() - begin);
   }
@@ -178,30 +175,25 @@ void train(Run& run, Corpus& corpus, Monitor& monitor, Random& random) {
 
 int main(int argc, char** argv) try {
   using namespace hemiola;
-  if (argc != 9) {
-    throw Error(
-        "the arguments are DOCWORD_FILE NODES SCHEME MBIT STALL_CHANCE SEED TARGET SECONDS");
-  }
+  if (argc != 8 && argc != 9)
+    throw Error("the arguments are DOCWORD_FILE NODES SCHEME MBIT SEED TARGET SECONDS [prefetch]");
   const int nodes = std::stoi(argv[2]);
-  const uint64_t seed = std::stoul(argv[6]);
+  const uint64_t seed = std::stoul(argv[5]);
   Random random(seed);
   bench::Corpus corpus = bench::read_corpus(argv[1], nodes * bench::kClocksPerPass, random);
-  const double step_seconds = bench::kSecondsPerToken * corpus.tokens_per_batch();
   const Config config{.nodes = nodes,
                       .scheme = argv[3],
                       .seed = seed,
                       .settings = {"sync.placement=static", "sync.copies=1"},
                       .writes_files = false,
                       .output = {.quiet = true},
-                      .faults = {.stall_chance = std::stod(argv[5]),
-                                 .stall_seconds = bench::kStepsPerStall * step_seconds},
                       .simulation = {.ns_per_example = 1e9 * bench::kSecondsPerToken,
                                      .latency = 200e-6,
                                      .bytes_per_second = std::stod(argv[4]) * 1e6 / 8,
                                      .spread = 0.2,
                                      .tolerates_silence = true}};
-  bench::Monitor monitor(std::stod(argv[7]), std::stod(argv[8]));
-  simulate(config, [&](Run& run) { bench::train(run, corpus, monitor, random); });
+  bench::Monitor monitor(std::stod(argv[6]), std::stod(argv[7]));
+  simulate(config, [&](Run& run) { bench::train(run, corpus, monitor, random, argc == 9); });
 } catch (const std::exception& error) {
   std::fprintf(stderr, "ssp_lda: %s\n", error.what());
   return 1;

@@ -1,11 +1,12 @@
 """Does a staleness bound beat both lockstep and no bound (Ho et al., 2013)?
 
-ssp_lda.cc simulates one run. The target and the claims were fixed before the first one. The
-runs with stragglers were added later, and their claims were also fixed before they ran.
+The paper's three models run on 32 nodes. Each gets the bandwidth at which bsp waits about six times
+as long as it computes, as in the paper. That and the claims were fixed before another scheme ran.
 """
 
 import itertools
 import math
+from collections import namedtuple
 from statistics import median
 
 from . import data
@@ -13,52 +14,94 @@ from .claims import Finding
 from .lab import target_reached_at
 from .picture import lines, svg
 
-NODES = 8
-SCHEMES = ["bsp", "ssp(1)", "ssp(3)", "ssp(10)", "ssp(30)", "ssp(100)", "async"]
-SLOW, FAST = 100, 1000  # Mbit/s
-STALL_CHANCE = 0.1  # of a step, with stragglers; as in backup.toml
-TARGET_PASSES = 15  # the target is the log-likelihood of a single worker after so many passes
-PATIENCE = 2  # a run may take this many times as long as bsp
+NODES = 32
+SCHEMES = ["bsp", "ssp(3)", "ssp(10)", "essp(3)", "async"]
+PATIENCE = 1.5  # a run may take this many times as long as bsp
+MF_RATES = [0.02, 0.01, 0.005, 0.0025]
+
+# `run` returns points (seconds, passes, quality), where a higher quality is better. The target is
+# the quality of one worker after `passes`.
+Model = namedtuple("Model", "run passes quality")
 
 
-def compare(lab, corpus, schemes, mbit, stall_chance, seed):
-    """Returns the target, and for each scheme the points (seconds, passes, log-likelihood)."""
-    def run(nodes, scheme, target, seconds):
-        stalls = stall_chance if nodes > 1 else 0
-        return lab.run_bench("ssp_lda",
-                             [corpus, nodes, scheme, mbit, stalls, seed, target, seconds])
+def run_lda(lab, nodes, scheme, mbit, seed, target, limit):
+    corpus = (data.generated_documents(lab) if lab.short
+              else data.unpacked(lab, "nips", "docword.nips.txt*"))
+    return lab.run_bench("ssp_lda", [corpus, nodes, scheme, mbit, seed, target, limit])
 
-    pass_seconds = run(1, "bsp", 0, 0)[0][0]
-    target = run(1, "bsp", 0, 1.2 * TARGET_PASSES * pass_seconds)[TARGET_PASSES - 1][2]
-    runs = {"bsp": run(NODES, "bsp", target, math.inf)}
-    limit = PATIENCE * runs["bsp"][-1][0]
-    return target, runs | {scheme: run(NODES, scheme, target, limit) for scheme in schemes[1:]}
+
+def run_mf(lab, nodes, scheme, mbit, seed, target, limit):
+    """Several nodes take the highest rate that reaches the target; lower ones need more passes."""
+    ratings = (data.matrix(lab, 2000, 400, 100_000)[0] if lab.short
+               else data.unpacked(lab, "ml-1m", "ratings.tsv*"))
+    for rate in MF_RATES if nodes > 1 else [0.01]:
+        points = lab.run_bench("sgd_mf", [ratings, nodes, mbit, 1000, 0, rate, seed, -target,
+                                          45 if nodes > 1 else 10, f"sync.scheme={scheme}"])
+        if -points[-1][2] >= target:
+            break
+    return [(seconds, passes, -rmse) for seconds, passes, rmse in points]
+
+
+def run_lasso(lab, nodes, scheme, mbit, seed, target, limit):
+    summary = lab.run("lasso", [f"--nodes={nodes}", f"--bandwidth={mbit}Mbit", f"job.seed={seed}",
+                                f"sync.scheme={scheme}", "sync.copies=1", "train.epochs=30"])
+    epochs = summary["epochs"]
+    return [(seconds, e["epoch"], -e["metrics"]["objective"])
+            for seconds, e in zip(itertools.accumulate(e["seconds"] for e in epochs), epochs)]
+
+
+MODELS = {"LDA": Model(run_lda, 15, "log-likelihood"), "MF": Model(run_mf, 10, "-RMSE"),
+          "Lasso": Model(run_lasso, 3, "-objective")}
+SLOW_WORLDS = [("LDA", 250), ("MF", 500), ("Lasso", 250)]  # Mbit/s
+FAST_WORLD = ("LDA", 10_000)
+SHORT_NODES = 16
+
+
+def compare(lab, model, nodes, schemes, mbit, seed):
+    """Returns the target, each scheme's points, and bsp's waiting relative to its computing."""
+    pass_seconds = model.run(lab, 1, "bsp", 1000, seed, 0, 0)[0][0]
+    alone = model.run(lab, 1, "bsp", 1000, seed, 0, 1.05 * model.passes * pass_seconds)
+    target = alone[model.passes - 1][2]
+    runs = {"bsp": model.run(lab, nodes, "bsp", mbit, seed, target, math.inf)}
+    seconds, passes, _ = runs["bsp"][-1]
+    runs |= {scheme: model.run(lab, nodes, scheme, mbit, seed, target, PATIENCE * seconds)
+             for scheme in schemes[1:]}
+    return target, runs, seconds / passes / (pass_seconds / nodes) - 1
+
+
+def seconds_text(times):
+    if not math.isfinite(median(times)):
+        return "not reached"
+    return f"{median(times):.3g} ({min(times):.3g} to {max(times):.3g})".replace("inf", "never")
 
 
 def staleness(lab):
-    corpus = data.generated_documents(lab) if lab.short else data.blogs(lab)
     schemes = ["bsp", "ssp(3)", "async"] if lab.short else SCHEMES
-    worlds = [(0, SLOW)] if lab.short else itertools.product([0, STALL_CHANCE], [SLOW, FAST])
-    table, panels, claims = [["to the target", *(f"`{scheme}`" for scheme in schemes)]], [], {}
-    for stall_chance, mbit in worlds:
-        world = f"{mbit} Mbit/s" + (" with stragglers" if stall_chance else "")
-        times, passes = [], []
+    table = [["seconds to the target", "`bsp` waits", *(f"`{scheme}`" for scheme in schemes)]]
+    panels, claims = [], {}
+    for world in SLOW_WORLDS[:2] if lab.short else [*SLOW_WORLDS, FAST_WORLD]:
+        name, mbit = world
+        model, times = MODELS[name], {scheme: [] for scheme in schemes}
         for seed in [1] if lab.short else [1, 2, 3]:
-            target, runs = compare(lab, corpus, schemes, mbit, stall_chance, seed)
-            curves = {s: [point[::2] for point in run] for s, run in runs.items()}
-            times.append({s: target_reached_at(curves[s], target, True) for s in schemes})
-            passes.append([target_reached_at([point[1:] for point in run], target, True)
-                           for run in runs.values()])
-            table.append([f"{world}, seed {seed}: seconds", *times[-1].values()])
+            target, runs, waits = compare(lab, model, SHORT_NODES if lab.short else NODES, schemes,
+                                          mbit, seed)
+            curves = {scheme: [point[::2] for point in run] for scheme, run in runs.items()}
+            for scheme, curve in curves.items():
+                times[scheme].append(target_reached_at(curve, target, True))
             if seed == 1:
-                panels.append(lines(world, "seconds", "log-likelihood", curves, target))
-        table.append(["median passes", *map(median, zip(*passes))])
-        if stall_chance or mbit == SLOW:
+                drawn = {s: [point for point in c if point[0] < 1e9] for s, c in curves.items()}
+                panels.append(lines(f"{name}, {mbit} Mbit/s", "seconds", model.quality, drawn,
+                                    target))
+        table.append([f"{name}, {mbit} Mbit/s", f"{waits:.1f} times",
+                      *map(seconds_text, times.values())])
+        if world != FAST_WORLD:
             claims |= {
-                f"at {world}, {rival} takes over 1.1 times as long as ssp(3) with every seed":
-                    all(seconds[rival] > 1.1 * seconds["ssp(3)"] for seconds in times)
+                f"{name}: {rival} takes over 1.1 times as long as ssp(3) with every seed":
+                    all(t > 1.1 * own for t, own in zip(times[rival], times["ssp(3)"]))
                 for rival in ("bsp", "async")}
-    refuted = (f"at {SLOW} Mbit/s, bsp",
-               *(f"at {mbit} Mbit/s with stragglers, async" for mbit in (SLOW, FAST)))
+    refuted = ("LDA: async", "MF: bsp", "Lasso")
+    refuted = [claim for claim in claims if claim.startswith(refuted)]
+    if lab.short:
+        claims = {claim: holds for claim, holds in claims.items() if claim not in refuted}
     return Finding(svg([panels[at:at + 2] for at in range(0, len(panels), 2)]), [table], claims,
-                   refuted=[claim for claim in claims if claim.startswith(refuted)])
+                   refuted)

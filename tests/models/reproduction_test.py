@@ -24,7 +24,7 @@ CONTROLS = {
                                     lambda m: "=relocate" if m[1] == "nups" else "=independent"),
     "one group": ("groups", "one slow", r"groups\(.*", "groups(16)"),
     "nobody comes": ("groups", "fails and rejoins", "^--restart.*", ""),
-    "nobody to mix with": ("backup", "16 workers", "--nodes=16", "--nodes=1"),
+    "nobody to mix with": ("backup", "each of 16", "--nodes=16", "--nodes=1"),
     "no backup workers": ("backup", "as consensus", "=backup_workers$", "=consensus"),
     "no codec": ("tradeoff", "quantise(4)", "^sync.compress.*", ""),
     "no local steps": ("tradeoff", "local(8)", r"local\(8\)", "local(1)"),

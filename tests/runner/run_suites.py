@@ -50,7 +50,7 @@ def build(suites, environment):
     if any(suite.group == "browser" for suite in suites):
         subprocess.check_call(["scripts/setup.sh", "--browser"])
     if any(suite.path.endswith("reproduction_test.py") for suite in suites):
-        subprocess.check_call(["scripts/build.sh", "bench_ssp_lda"])
+        subprocess.check_call(["scripts/build.sh", "bench_ssp_lda", "bench_sgd_mf"])
     if programs := programs_in("build/"):
         subprocess.check_call(["scripts/build.sh", *programs])
     if programs := programs_in("build-tsan/"):
