@@ -105,15 +105,16 @@ def loss_curve(lab, case, args, batch=2):
 
 def backup(lab):
     sizes = [1, 16] if lab.short else [1, 2, 4, 8, 16, 32]
-    losses = {f"n = {n}": loss_curve(lab, f"n = {n}", ["sync.scheme=backup_workers", f"--nodes={n}"])
+    losses = {f"n = {n}": loss_curve(lab, f"n = {n}",
+                                     ["sync.scheme=backup_workers", f"--nodes={n}"])
               for n in sizes}
     gradients = {n: target_reached_at(points, TARGET_LOSS)
                  for n, points in zip(sizes, losses.values())}
     # The ideal is one worker with the batches of all n.
     ideal = [target_reached_at(loss_curve(lab, f"ideal, n = {n}", [], 2 * n), TARGET_LOSS)
              for n in sizes if not lab.short]
-    panels = [lines("Fashion-MNIST, softmax: n workers", "gradients per worker", "test loss", losses,
-                    TARGET_LOSS, "x")]
+    panels = [lines("Fashion-MNIST, softmax: n workers", "gradients per worker", "test loss",
+                    losses, TARGET_LOSS, "x")]
     table = [["seconds to the accuracy", "`consensus`", "`backup_workers`", "speedup"]]
     for name, (kind, layers, target) in list(NETS.items())[:1 if lab.short else None]:
         curves = {}

@@ -117,7 +117,8 @@ def measure_random_order(lab, settings):
 
 
 def table_row(name, results):
-    return [name, median(r.baseline[-1][0] / EPOCHS / (r.curve[-1][0] / len(r.curve)) for r in results),
+    return [name,
+            median(r.baseline[-1][0] / EPOCHS * len(r.curve) / r.curve[-1][0] for r in results),
             ", ".join(f"{r.speedup:.2f}" if r.speedup else "not reached" for r in results),
             f"{median(r.curve[-1][1] for r in results):.3f}",
             f"{median(r.bytes for r in results):.0f}" if results[0].bytes else ""]

@@ -87,7 +87,7 @@ def test_no_row_is_lost_with_a_machine_of_two_nodes(network):
 
 
 @pytest.mark.parametrize("first_nodes", [4, 5], ids=["joins_later", "at_the_start"])
-def test_a_machine_without_room_for_the_backups_of_a_larger_one_trains_nothing(network, first_nodes):
+def test_a_machine_without_room_for_a_larger_ones_backups_trains_nothing(network, first_nodes):
     fleet = Fleet(network.public("launcher"), "large_table")
     fleet.listen(f"--min-nodes={first_nodes}", "cluster.memory_mb=480")
     (fleet.add if first_nodes == 4 else fleet.join)(network.public("a"), "-n", "4")

@@ -50,9 +50,9 @@ int main(int argc, char** argv) {{
   return losses.size() != 10 || result.nodes_lost != 1 || last_value < 0.05;
 }}"""
 
-# probe WHAT NODE [SETTING...] counts to 1000 in an exactly-once table. In the middle of its second block,
-# the first process of NODE does WHAT. The other nodes pause after about 200 pushes until that has
-# happened, so that they cannot finish the job first. If NODE is -1, no node pauses.
+# probe WHAT NODE [SETTING...] counts to 1000 in an exactly-once table. In the middle of its second
+# block, the first process of NODE does WHAT. The other nodes pause after about 200 pushes until
+# then, so that they cannot finish the job first. If NODE is -1, no node pauses.
 PROBE = """#include <hemiola/hemiola.h>
 #include <unistd.h>
 #include <csignal>
