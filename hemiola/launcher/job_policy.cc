@@ -234,7 +234,7 @@ bool JobPolicy::lingers(const ProcessState& p, Instant now) const {
 bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
   if (kills_all_) return true;
   if (p.report.awaits_code) return is_ending() || !nodes_.at(p.node).is_wanted;
-  const bool has_nothing_to_save = p.report.joined && !p.report.prepared && !p.report.advanced;
+  const bool has_nothing_to_save = !has_begun_ && p.report.joined && !p.report.prepared;
   if (has_nothing_to_save && has_lasted(signalled_at_, kExitTime, now)) return true;
   const Times& since = nodes_.at(p.node).since;
   const Duration patience = options_.patience + kGrace;

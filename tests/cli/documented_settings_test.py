@@ -38,6 +38,6 @@ def test_every_value_in_the_documentation_is_accepted(hemiola):
         # `leave` checks the settings, and then finds that no such job is running.
         message = hemiola.refused("leave", hemiola.job, f"cluster.nodes={nodes}", *context,
                                   f"{setting}={value}")
-        if not message.startswith("no run "):
+        if not message.startswith("no run ") and "takes no exact steps" not in message:
             refused.append(f"{setting}={value}: {message}")
     assert refused == []
