@@ -157,7 +157,6 @@ EXCEPTIONS = {
     "hemiola/events/terminal_listener.cc": "its header is events.h: event_stream_test.cc",
     "hemiola/runtime/simulate.cc": "its header is run.h",
     "hemiola/sim/worker.cc": "runs only inside a World: world_test.cc",
-    "hemiola/cluster/accounts.cc": "tested in a job: tests/steps/lost_time_test.cc",
     "hemiola/steps/audit.cc": "tested in a job: tests/steps/audits_test.cc",
     "hemiola/steps/coordinator.cc": "tested in a job: tests/steps",
     "hemiola/steps/fixed_point.cc": "tested in accumulator_test.cc",

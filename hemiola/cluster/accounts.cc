@@ -173,7 +173,7 @@ Duration Accounts::wait_of(uint64_t machine, NodeId node, Instant now) const {
   double debt = 0;
   for (auto at = accounts_.lower_bound({machine, NodeId{0}});
        at != accounts_.end() && at->first.first == machine; ++at)
-    debt += at->second.left_at ? std::max(-at->second.balance, 0.0) : 0;
+    debt += at->second.left_at ? at->second.debt() : 0;
   return std::max(*own->second.left_at + seconds(kWaitPerDebt * debt) - now, Duration{});
 }
 
@@ -208,7 +208,8 @@ std::vector<Debt> Accounts::debts(Instant now) const {
     const auto& [machine, node] = key;
     if (account.balance >= 0 || (account.left_at && wait_of(machine, node, now) == Duration{}))
       continue;
-    debts.push_back({machine, node, account.cause, seconds(-account.balance),
+    debts.push_back({machine, node, account.cause,
+                     seconds(account.left_at ? account.debt() : -account.balance),
                      now - account.left_at.value_or(now)});
   }
   return debts;

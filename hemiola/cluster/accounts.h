@@ -14,6 +14,7 @@
 // work. The leader keeps the accounts, and its heartbeats take the debts to its successor.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -83,6 +84,13 @@ class Accounts {
     bool has_worked = false;
     double serving = 0;  // for how long the job has now waited for such work
     double share = 0, best_balance = 0, stall = 0, longest_stall = 0;
+
+    // Once it is in debt, all that its latest process has lost counts, because the next try will
+    // probably cost as much.
+    double debt() const {
+      const bool counts_loss = balance < 0 && cause != Cost::slowdown;
+      return std::max(-balance, 0.0) + (counts_loss ? std::max(best_balance, 0.0) : 0);
+    }
   };
 
   // Returns their ranks, which may be none.
