@@ -28,13 +28,14 @@ constexpr Setting kSettings[] = {
     {"essp(1)", "intent"}, {"async", "intent"},  {"async", "nups"}};
 constexpr const char* kCodings[] = {"bf16", "quantise(8)", "quantise(4)", "quantise(2)"};
 
-// Workers add whole numbers to rows. The first `values` columns are model values. The others stand
-// for optimiser state, and only grow.
+// Workers add whole multiples of `unit` to rows. The first `values` columns are model values. The
+// others stand for optimiser state, and only grow.
 struct CodingWorkload {
   uint64_t seed = 1;
   uint32_t nodes = 3, workers_per_node = 2;
   uint32_t rows = 12, length = 8, values = 5;
   uint32_t phases = 2, clocks = 8, rows_per_clock = 4;
+  float unit = 1;
   double push_chance = 0.2;          // other updates are made in place
   bool fetches_in_one_call = false;  // for all rows of a clock, as models do
   TableOptions table;
@@ -56,7 +57,7 @@ void one_clock(NumberedClient& client, CodingWorkload& job, Random& random) {
   for (const Key key : keys) {
     for (uint32_t c = 0; c < job.length; ++c) {
       const auto size = static_cast<int64_t>(random.below(c % 2 == 0 ? 9 : 900));
-      delta[c] = static_cast<float>(c < job.values ? size - 400 * (c % 2) : size);
+      delta[c] = job.unit * static_cast<float>(c < job.values ? size - 400 * (c % 2) : size);
       double& expected = job.expected[job.at(key) + c] += delta[c];
       double& largest = job.largest[key.value];
       if (c < job.values) largest = std::max(largest, std::abs(expected));
@@ -207,6 +208,7 @@ double bytes_sent_with(const Setting& setting, const char* coding, uint64_t seed
   job.clocks = 30;
   job.phases = 1;
   job.fetches_in_one_call = true;
+  job.unit = 0.37f;  // whole numbers often leave no rounding error, and zeros are not sent
   job.push_chance = 0;
   sim::WorldOptions world;
   world.seed = seed;
