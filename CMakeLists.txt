@@ -113,7 +113,7 @@ function(hemiola_folder name)
   endforeach()
   if(HEMIOLA_TESTS AND tests)
     hemiola_test(${name}_test ${tests})
-    target_link_libraries(${name}_test PRIVATE hemiola_${name} GTest::gtest_main)
+    target_link_libraries(${name}_test PRIVATE hemiola_${name} hemiola_sim GTest::gtest_main)
   endif()
 endfunction()
 

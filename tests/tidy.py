@@ -33,7 +33,8 @@ ENGINE_LAYERS = {
     "transfer": ["core", "io"],
     "record": ["core", "io"],
     "events": ["core", "io", "cluster", "average", "record"],
-    "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "events"],
+    "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "events",
+                "transfer"],
     "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
     "control": ["core", "io", "net", "cluster", "storage", "config"],
     "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
@@ -74,7 +75,8 @@ BANNED_CALLS = [
      r"\bstd::(random_device|mt19937\w*)|\bs?rand\(",
      r"hemiola/net/", "take a seed and use core/random.h"),
     ("a thread", r"\bstd::j?thread\b(?!::)|\bstd::async\b|\bpthread_create\b",
-     r"hemiola/(net/|runtime/node/(real_node|preparation)\.|storage/background\.|events/terminal_)"
+     r"hemiola/(net/|runtime/node/(real_node|preparation)\.|events/terminal_)"
+     r"|hemiola/runtime/files/(record_files|emergency_checkpoint)\."
      r"|hemiola/control/(membership_store|output_buffer)\."
      r"|apps/data/files/thread_runner\.",
      "only net/ starts threads; post it to a Node"),
@@ -167,7 +169,6 @@ EXCEPTIONS = {
     "hemiola/steps/rows/messages.cc": "tested in a job: tests/steps/row_faults_test.cc",
     "hemiola/steps/second_opinions.cc": "tested in a job: tests/steps/audits_test.cc",
     "hemiola/steps/state_machine.cc": "tested in a job: tests/steps",
-    "hemiola/steps/state_transfer.cc": "tested in a job: tests/steps",
     "hemiola/steps/sum_download.cc": "tested in a job: tests/steps",
     "hemiola/steps/sum_simd.cc": "tested in accumulator_test.cc",
     "hemiola/table/access/call_poster.cc": "needs other nodes: tests/tables/table_survival_test.cc",
@@ -204,10 +205,13 @@ EXCEPTIONS = {
     "hemiola/table/options/options.cc": "rotated tables: table/table_set_test.cc",
     "hemiola/table/store/frozen_rows.cc": "tested in steps/rows/held_rows_test.cc",
     "hemiola/table/store/partition.cc": "a part of RowStore: row_store_test.cc",
-    "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
+    "hemiola/transfer/download.cc": "the oracle in state_machine_test.cc",
+    "hemiola/transfer/files.cc": "the oracle in state_machine_test.cc",
+    "hemiola/transfer/snapshot.cc": "the oracle in state_machine_test.cc",
 }
 # Files in pure folders that may have catch blocks, each with the reason.
 CATCHES = {
+    "hemiola/core/error_of.h": "it is for blocking code",
     "hemiola/core/node_core.cc": "non-finite values are detected deep inside a state machine",
     "hemiola/average/state_machine.cc": "a malformed message is dropped with a log line",
     "hemiola/average/leaver.cc": "a malformed message is dropped with a log line",
@@ -371,7 +375,7 @@ def layer_violation(f, target):
             return f"the engine includes {target}; it must not depend on an application"
         if folder in ("net", "sim") and f.folder == "runtime" and not f.is_test:
             return None if DRIVERS.fullmatch(f.path) else f"only a driver may include {folder}"
-        allowed = ENGINE_LAYERS[f.folder] + ["api"]
+        allowed = ENGINE_LAYERS[f.folder] + ["api"] + ["sim"] * f.is_test
     elif target.startswith("apps/"):
         allowed = APPLICATION_LAYERS[f.folder]
     elif is_public or f.is_test:

@@ -15,8 +15,8 @@ using test::TempFolder;
 TEST(Inspect, A_checkpoint_is_listed_with_its_files_and_whether_it_is_intact) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("run/checkpoints"), 2);
-  job.epoch_and_wait();
-  job.epoch_and_wait();
+  job.epoch();
+  job.epoch();
   std::ostringstream out;
   EXPECT_EQ(inspect({folder.path("run")}, out), 0);
   const std::string text = out.str();
@@ -30,8 +30,8 @@ TEST(Inspect, A_checkpoint_is_listed_with_its_files_and_whether_it_is_intact) {
 TEST(Inspect, Damage_is_reported_and_the_newest_checkpoint_decides_the_exit_status) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 1);
-  job.epoch_and_wait();
-  job.epoch_and_wait();
+  job.epoch();
+  job.epoch();
   std::string bytes = folder.read("c/ckpt-000001/words.0.safetensors");
   bytes.back() = static_cast<char>(bytes.back() ^ 1);
   folder.write("c/ckpt-000001/words.0.safetensors", bytes);

@@ -20,7 +20,6 @@ enum class ClusterOp : uint8_t {
   begin,
   next_block,
   reduce,
-  set_position,
   admit,
   defer_rebalancing,
   stop,
@@ -90,12 +89,6 @@ struct Reduce : ClusterCall {
   PassTotals totals;  // out, if a pass is closed
   // Out, the same for all workers: the job is shutting down, so no further pass may begin.
   bool shutting_down = false;
-};
-
-// Sets ProgressLog::position() on this node.
-struct SetPosition : ClusterCall {
-  SetPosition() : ClusterCall(ClusterOp::set_position) {}
-  std::string position;
 };
 
 // On the leader: admits the nodes that wait to join. Once proposed, a membership may take effect at

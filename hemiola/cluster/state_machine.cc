@@ -381,9 +381,6 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
     add_to_sum(calls_.reduce(static_cast<Reduce&>(call), out), now, out);
-  } else if (call.op == ClusterOp::set_position) {
-    calls_.set_position(std::move(static_cast<SetPosition&>(call).position));
-    out.complete(call);
   } else if (call.op == ClusterOp::admit) {
     if (coordinates()) coordinator_->admit(now, out);
   } else if (call.op == ClusterOp::stop) {

@@ -38,6 +38,7 @@ constexpr struct {
     {"sync.placements", "lend", "write rotate"},
     {"cluster.on_loss", "go_on", "write continue"},
     {"model.kind", "softmax", "write model.kind=linear and model.loss=softmax"},
+    {"checkpoint.memory_mb", "", "leave it out, because a node copies its state if it has room"},
     {"sync.max_gap", "", kGapAdvice},
     {"sync.skip", "", kGapAdvice},
     {"cluster.cert", "", kCertificateAdvice},

@@ -286,8 +286,4 @@ std::optional<T> decode_as(std::string_view text) {
                                                         : std::nullopt;
 }
 
-inline std::string as_text(const Bytes& bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
 }  // namespace hemiola::fleet

@@ -112,8 +112,7 @@ Bytes encode(const Message& message) {
 
 template <class Message>
 std::string encode_as_text(const Message& message) {
-  const Bytes bytes = encode(message);
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return as_text(encode(message));
 }
 
 // Returns nullopt unless the bytes are exactly one valid message.

@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 49;
+inline constexpr uint16_t kWireVersion = 50;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -23,7 +23,7 @@ enum class StateMachineId : uint8_t {
   cluster = 1,
   table = 2,
   average = 3,
-  files = 4,
+  transfer = 4,
   steps = 5,
   record = 6
 };
@@ -97,9 +97,10 @@ enum class Kind : uint16_t {
   drained = 0x0348,      // to a member out of data: its group has no averaging under way
   regrouped = 0x034a,    // the new division into groups, for the members
 
-  // File transfer: a request and its answer (transfer/calls.h).
-  ask_file = 0x0401,
-  give_file = 0x0402,
+  // Snapshots (transfer/messages.h).
+  ask_snapshot = 0x0401,
+  snapshot_listing = 0x0402,
+  snapshot_range = 0x0403,
 
   // Exact and local steps (steps/messages.h).
   steps_acked = 0x0501,    // only acknowledges messages
@@ -129,17 +130,11 @@ enum class Kind : uint16_t {
   slice_copied = 0x0526,         // the answer to slice_ready
   memory_address = 0x0527,       // where the sender's shared memory is
   memory_addresses = 0x0528,     // the same of all nodes, from the leader
-  send_state = 0x0530,           // tells a node to send its state to other nodes
-  state_offer = 0x0531,          // this and the next six: steps/state_transfer.h
-  state_sample_wanted = 0x0532,
-  state_sample = 0x0533,
-  state_wanted = 0x0534,
-  state_chunk = 0x0535,
-  state_complete = 0x0536,
-  state_released = 0x0537,
-  state_received = 0x0538,    // the node has the whole state
-  local_step_begun = 0x0540,  // a node begins a local step
-  local_step_plan = 0x0541,   // the node's micro-batches in a local step
+  save_state = 0x0530,           // tells a node to offer its state to other nodes
+  state_offer = 0x0531,          // they may fetch it
+  state_received = 0x0532,       // the node has the whole state
+  local_step_begun = 0x0540,     // a node begins a local step
+  local_step_plan = 0x0541,      // the node's micro-batches in a local step
   // Tables in exact steps (steps/rows/exchange.h).
   row_plan = 0x0550,         // who holds which partition
   row_authors = 0x0551,      // for each micro-batch, the node whose gradients count

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -119,7 +120,7 @@ struct StateFailed {
 // the driver. Each generation goes through this sequence, and a membership change ends it with
 // StopWorkers:
 //
-//   MembershipChanged, Connected, StateReady (from the tables and any replicas), JobStarted
+//   MembershipChanged, Connected, StateReady (from tables, any replicas and transfer), JobStarted
 //
 // On StopWorkers, the driver discards the workers' calls, makes wait() throw JobEnded, and then
 // sends WorkersStopped.
@@ -149,7 +150,7 @@ struct RowsRecovered {
     return *this;
   }
 };
-// The state machine of the tables or replicas is ready to work in this generation.
+// The state machine of the tables, replicas or transfers is ready to work in this generation.
 struct StateReady {
   StateMachineId from{};
   RowsRecovered rows{};  // restored by this node
@@ -196,6 +197,12 @@ using Event =
     std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,
                  MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed, LinkWanted>;
 
+class WorkerPort;
+// Blocking work for a state machine, such as writing to a disk. It has a thread of its own,
+// or a fiber in the simulator. Its calls survive membership changes, and a real node waits for it
+// before it ends.
+using BackgroundWork = std::function<void(WorkerPort&)>;
+
 // The effects of handling an event. Each list is carried out in order. Drivers begin with `sends`,
 // so when a call completes, its messages are already on their way.
 struct Outbox {
@@ -238,6 +245,7 @@ struct Outbox {
   std::vector<Dial> dials;      // connect to a peer: PeerUp or PeerLost follows
   std::vector<NodeId> hangups;  // close the link to a peer; PeerLost may follow
   std::vector<Proposal> proposals;
+  std::vector<BackgroundWork> background;
   std::vector<Line> lines;
 
   void send(NodeId to, Kind kind, Bytes body) { sends.push_back({to, kind, std::move(body)}); }
@@ -259,7 +267,7 @@ struct Outbox {
   void clear() {
     sends.clear(), wakes.clear(), completions.clear();
     notices.clear(), dials.clear(), lines.clear();
-    hangups.clear(), proposals.clear();
+    hangups.clear(), proposals.clear(), background.clear();
   }
 };
 

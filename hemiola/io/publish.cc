@@ -36,7 +36,7 @@ Publisher::Publisher(std::string path, const FileStore& store)
   // The rename would destroy a pipe or a device.
   std::error_code ignored;
   const fs::file_status existing = fs::status(path_, ignored);
-  if (!store.is_remote() && fs::exists(existing) && !fs::is_regular_file(existing)) {
+  if (fs::exists(existing) && !fs::is_regular_file(existing)) {
     throw Error("cannot write " + path_ + ": it is not a regular file");
   }
   // The temporary name may be taken by a process on another machine, or left over from a crash.

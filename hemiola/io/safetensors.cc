@@ -135,16 +135,20 @@ uint64_t TensorInfo::bytes() const {
   return bytes;
 }
 
+std::string safetensors_header(const std::vector<TensorInfo>& tensors, const TextPairs& metadata) {
+  const std::string text = header_text(tensors, metadata);
+  HEMIOLA_CHECK(text.size() <= kMaxSafetensorsHeaderBytes);
+  const uint64_t length = text.size();
+  return std::string(reinterpret_cast<const char*>(&length), sizeof length) + text;
+}
+
 SafetensorsWriter::SafetensorsWriter(std::string path, const std::vector<TensorInfo>& tensors,
                                      const TextPairs& metadata, const FileStore& store)
     : file_(std::move(path), store) {
   buffer_.reserve(kBufferBytes);
-  const std::string header = header_text(tensors, metadata);
-  HEMIOLA_CHECK(header.size() <= kMaxSafetensorsHeaderBytes);
-  expected_ = sizeof(uint64_t) + header.size();
+  const std::string header = safetensors_header(tensors, metadata);
+  expected_ = header.size();
   for (const TensorInfo& t : tensors) expected_ += t.bytes();
-  const uint64_t length = header.size();
-  write(std::as_bytes(std::span(&length, 1)));
   write(std::as_bytes(std::span(header)));
 }
 

@@ -20,8 +20,8 @@
 namespace hemiola::net {
 
 constexpr bool is_bulk(Kind kind) {
-  return machine_of(kind) == StateMachineId::steps || machine_of(kind) == StateMachineId::files ||
-         is_probe(kind);
+  return machine_of(kind) == StateMachineId::steps ||
+         machine_of(kind) == StateMachineId::transfer || is_probe(kind);
 }
 
 // A message that has not been framed yet.

@@ -103,7 +103,7 @@ void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
   while (!(sender.ready() && pair.links[1]->ready()) && !pair.is_broken()) pair.exchange();
   const Bytes large = filled(256 << 10, 'x'), small = filled(10, 'y');
   for (uint32_t i = 0; i < kFrames; ++i) {
-    sender.add(i % 2 ? Kind::partial_sum : Kind::give_file, Generation{i},
+    sender.add(i % 2 ? Kind::partial_sum : Kind::snapshot_range, Generation{i},
                i % 8 == 7 ? small : large);
   }
   sender.flush();

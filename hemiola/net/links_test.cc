@@ -571,7 +571,7 @@ void expect_bytes_to_count_as_heartbeats(Kind kind) {
 }
 
 TEST(Links, Any_slowly_arriving_bytes_count_as_heartbeats) {
-  for (const Kind kind : {Kind::state_chunk, Kind::chunk_part})
+  for (const Kind kind : {Kind::snapshot_range, Kind::chunk_part})
     expect_bytes_to_count_as_heartbeats(kind);
 }
 

@@ -248,6 +248,7 @@ void Node::apply_effects() {
   for (auto& proposal : out_.proposals) {
     if (options_.propose) options_.propose(std::move(proposal));
   }
+  for (BackgroundWork& work : out_.background) start_in_background(std::exchange(work, nullptr));
   for (Call* call : out_.completions) complete(*call);
   for (auto& line : out_.lines) log(line.level, std::move(line.text));
   for (const auto& notice : out_.notices) on_notice(notice);
@@ -362,6 +363,20 @@ void Node::start_workers() {
                       i + 1, workers_, error.what()));
     }
   }
+}
+
+void Node::start_in_background(BackgroundWork work) {
+  std::erase_if(background_, [](const std::future<void>& earlier) {
+    return earlier.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+  });
+  background_.push_back(std::async(std::launch::async, [this, work = std::move(work)]() mutable {
+    try {
+      std::exchange(work, nullptr)(background_port_);  // what it owns is freed when it ends
+    } catch (const JobEnded&) {
+    } catch (const std::exception& error) {
+      stop(fmt::format("node {}: {}", options_.self.value, exception_text(error)));
+    }
+  }));
 }
 
 void Node::run_worker(WorkerThread& worker_thread) {
@@ -493,7 +508,7 @@ void Node::shut_down() {
   publish_stats();
   loop_lock_.unlock();
   for (auto& worker_thread : worker_threads_) worker_thread->thread.join();
-  for (auto& thread : other_threads_) thread.join();
+  background_.clear();  // waits for them
 }
 
 }  // namespace hemiola::net

@@ -9,6 +9,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <functional>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <queue>
@@ -73,7 +74,7 @@ class Node final : private LinkSink {
   Node& operator=(const Node&) = delete;
 
   // Runs the job in the calling thread, beginning with a timer event for the cluster state machine.
-  // On return, all workers have ended and all links are closed. Call it once.
+  // On return, all threads have ended and all links are closed. Call it once.
   JobOver run();
 
   // Fails the job on this node. Any thread may call it, also before run().
@@ -84,13 +85,8 @@ class Node final : private LinkSink {
   // Any thread may call it, also before run().
   void post_event(Event event);
 
-  // A blocking call from a thread that is not a worker. A membership change does not interrupt it.
-  // Throws Error if the call fails, and JobEnded if the job ends first.
-  void call(Call& call);
-  // Runs `work` in a separate thread, which may use call() and must return when that throws
-  // JobEnded. Any other exception that escapes terminates the process. Call this before run(),
-  // which joins the thread.
-  void run_in_background(std::function<void()> work);
+  // For any thread that is not a worker. A membership change does not interrupt its calls.
+  WorkerPort& background_port() { return background_port_; }
 
   const NodeStats& stats() const { return stats_; }
   // The current time on the clock that the state machines see. From any thread.
@@ -98,6 +94,17 @@ class Node final : private LinkSink {
 
  private:
   class WorkerThread;
+  struct BackgroundPort final : WorkerPort {
+    explicit BackgroundPort(Node& its_node) : node(its_node) {}
+    WorkerId worker() const override { return kNoWorker; }
+    void post(Call& call) override;
+    void wait(Call& call) override;
+    Instant now() override { return node.now(); }
+    Instant peek_time() override { return now(); }
+    void spend(Duration) override {}
+    void sleep(Duration time) override;
+    Node& node;
+  };
   struct Timer {
     Instant when;
     uint64_t order = 0;  // timers of the same instant fire in the order they were set
@@ -119,6 +126,7 @@ class Node final : private LinkSink {
   void complete(Call& call);
   void on_notice(const Notice& notice);
   void start_workers();
+  void start_in_background(BackgroundWork work);
   void stop_workers();
   void finish_stopping_workers();
   void forget_timers_of_shared_state();
@@ -168,6 +176,7 @@ class Node final : private LinkSink {
   uint32_t workers_ = 0;
   WorkerId first_worker_;
   std::vector<std::unique_ptr<WorkerThread>> worker_threads_;  // by worker - first_worker_
+  std::vector<std::future<void>> background_;
   JobOver result_;
   // Set while the driver waits in the poller. Events then do not wake the thread in run().
   WorkerThread* driver_ = nullptr;
@@ -190,7 +199,7 @@ class Node final : private LinkSink {
   std::string stop_reason_;
   std::vector<Event> external_events_;
   std::atomic<bool> has_external_events_{false};
-  std::vector<std::thread> other_threads_;
+  BackgroundPort background_port_{*this};
   NodeStats stats_;
 };
 

@@ -25,24 +25,24 @@ void Node::take_external_events() {
   for (Event& event : events) handle(std::move(event));
 }
 
-void Node::call(Call& call) {
+void Node::BackgroundPort::post(Call& call) {
   call.worker = kNoWorker;
   call.error.clear();
   call.done = 0;
-  post_event(CallPosted{&call});
-  std::unique_lock lock(mutex_);
-  over_changed_.wait(lock, [&] { return call.is_done() || over_; });
-  if (!call.is_done()) throw JobEnded(result_.reason);
+  node.post_event(CallPosted{&call});
+}
+
+void Node::BackgroundPort::wait(Call& call) {
+  std::unique_lock lock(node.mutex_);
+  node.over_changed_.wait(lock, [&] { return call.is_done() || node.over_; });
+  if (!call.is_done()) throw JobEnded(node.result_.reason);
   if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
-void Node::run_in_background(std::function<void()> work) {
-  other_threads_.emplace_back([work = std::move(work)] {
-    try {
-      work();
-    } catch (const JobEnded&) {
-    }
-  });
+void Node::BackgroundPort::sleep(Duration time) {
+  std::unique_lock lock(node.mutex_);
+  node.over_changed_.wait_for(lock, std::chrono::nanoseconds(time.ns),
+                              [this] { return node.over_.load(); });
 }
 
 void Node::stop(std::string reason) {

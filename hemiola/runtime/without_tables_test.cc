@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/storage/snapshot_parts.h"
 #include "hemiola/storage/survivor_rows.h"
 #include "hemiola/unstable/core/text/json.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
@@ -62,7 +63,7 @@ TEST(WithoutTables, A_checkpoint_has_no_table_and_resumes_on_another_number_of_n
     simulate(in_folder(folder, {.nodes = nodes, .scheme = scheme}), Summing{.epochs = 2});
     const GoodCheckpoint checkpoint = last_checkpoint_in(folder);
     EXPECT_TRUE(checkpoint.manifest.tables.empty());
-    EXPECT_TRUE(checkpoint.manifest.files().empty());
+    EXPECT_EQ(checkpoint.manifest.files(), std::vector{checkpoint.manifest.position_file});
     expect_error("not a model", [&] { const ModelReader model(checkpoint.path); });
     nodes = nodes % 3 + 1;
     expect_to_resume_after_two_epochs(in_folder(folder, {.nodes = nodes, .scheme = scheme}));
@@ -74,8 +75,10 @@ TEST(WithoutTables, The_survivors_of_a_blocked_job_write_a_checkpoint_that_resum
   simulate(in_folder(folder), Summing{.epochs = 2});
   const std::string survivor = folder.path("survivor.safetensors");
   write_survivor_rows(survivor, {}, std::atomic(false));
-  const std::string merged = merge_survivor_rows(folder.path("run/checkpoints"), {survivor},
-                                                 last_checkpoint_in(folder).manifest, {});
+  const GoodCheckpoint last = last_checkpoint_in(folder);
+  const std::string merged =
+      merge_survivor_rows(folder.path("run/checkpoints"), {survivor}, last.manifest,
+                          map_part(last.path, last.manifest.position_file), {});
   EXPECT_EQ(last_checkpoint_in(folder).path, merged);
   expect_to_resume_after_two_epochs(in_folder(folder));
 }

@@ -24,8 +24,8 @@ const char* name_of(StateMachineId id) {
       return "table";
     case StateMachineId::average:
       return "averages";
-    case StateMachineId::files:
-      return "files";
+    case StateMachineId::transfer:
+      return "transfer";
     case StateMachineId::steps:
       return "steps";
     case StateMachineId::record:
@@ -37,16 +37,16 @@ const char* name_of(StateMachineId id) {
 }  // namespace
 
 Worker::Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t incarnation,
-               const std::function<void(WorkerPort&)>& main)
+               BackgroundWork main)
     : world_(world),
       id_(id),
       node_(node),
       index_(index),
       incarnation_(incarnation),
       random_(mix(world.options().seed, 0x776f726b, id.value)),
-      fiber_(world.options().stack_bytes, [this, main] {
+      fiber_(world.options().stack_bytes, [this, main = std::move(main)]() mutable {
         try {
-          main(*this);
+          std::exchange(main, nullptr)(*this);  // what it owns is freed when it ends
         } catch (const JobEnded&) {  // this is how a worker normally ends when the job is over
         }
       }) {}
@@ -59,7 +59,7 @@ void Worker::post(Call& call) {
   lead_ns_ += world_.options().call_cost.ns;
   const Instant at = world_.hand_over(world_.now() + Duration{lead_ns_});
   last_post_ns_ = std::max(at.ns, last_post_ns_ + 1);
-  world_.push_call(node_, call, Instant{last_post_ns_});
+  world_.push_call(*this, call, Instant{last_post_ns_});
 }
 
 void Worker::wait(Call& call) {

@@ -15,11 +15,12 @@ class World;
 // Virtual time stands still while a worker runs. The costs of now() and post() add up to a *lead*
 // over the world's clock, which catches up when the worker blocks or now() finds more than 100
 // microseconds. For a worker, the job is also over when a membership change stops it.
+// BackgroundWork runs as the worker kNoWorker, which is not stopped.
 class Worker final : public WorkerPort {
  public:
   // `index` is its position in the World's list, and `incarnation` identifies its node's process.
   Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t incarnation,
-         const std::function<void(WorkerPort&)>& main);
+         BackgroundWork main);
 
   WorkerId worker() const override { return id_; }
   void post(Call& call) override;

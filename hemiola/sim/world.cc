@@ -229,8 +229,13 @@ void World::push_slot(Instant at, uint32_t slot) {
   queue_.push(QueueEntry(at.ns, static_cast<uint32_t>(ties_() >> 32), slot));
 }
 
-void World::push_call(NodeId id, Call& call, Instant at) {
-  push(at, {.type = EventType::call, .node = id, .age = node(id).generation, .call = &call});
+void World::push_call(const Worker& caller, Call& call, Instant at) {
+  const bool is_from_background = caller.id_ == kNoWorker;
+  push(at, {.type = EventType::call,
+            .is_from_background = is_from_background,
+            .node = caller.node_,
+            .age = is_from_background ? caller.incarnation_ : node(caller.node_).generation,
+            .call = &call});
 }
 
 void World::push_resume(const Worker& worker, Instant at) {

@@ -156,13 +156,14 @@ class World {
     bool again = false;     // peer_up: the peer was connected before
     bool closed = false;    // peer_lost: the other end has closed the connection
     Kind kind{};
-    NodeId node;  // the node that gets the event
-    NodeId peer;  // the sender of a message, or the other end of a connection
+    bool is_from_background = false;  // call
+    NodeId node;                      // the node that gets the event
+    NodeId peer;                      // the sender of a message, or the other end of a connection
     // For a timer, its state machine. Otherwise a copy of Link::generation, Node::freeze_number or
     // Worker::turn_, depending on the type. The event is outdated once that counter has changed.
     uint32_t number = 0;
-    // A second such copy: Link::ended for events of a connection, Node::incarnation for timers that
-    // survive a membership change, and Node::generation for other timers and for calls.
+    // A second such copy: Link::ended for events of a connection, Node::incarnation for timers and
+    // calls that survive a membership change, and Node::generation for the others.
     uint32_t age = 0;
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;  // ask_store: the new membership
     Generation generation;
@@ -189,7 +190,7 @@ class World {
     uint32_t generation = 0;        // counts its kills, its restarts and the stops of its workers
     JobOver result;                 // how the job has ended, if `over`
     Member self;
-    std::vector<uint32_t> workers;  // indices into workers_
+    std::vector<uint32_t> workers, background;  // indices into workers_
     NodeCounters counters;
     bool frozen = false;
     uint32_t freeze_number = 0;
@@ -211,7 +212,7 @@ class World {
   void release_slot(uint32_t slot);
   void push(Instant at, Record record);
   void push_slot(Instant at, uint32_t slot);
-  void push_call(NodeId node, Call& call, Instant at);
+  void push_call(const Worker& caller, Call& call, Instant at);
   void push_resume(const Worker& worker, Instant at);
   Instant hand_over(Instant at);  // `at` plus a delay; see WorldOptions::hand_over
   Duration time_for(Duration cost, Worker& worker);
@@ -238,6 +239,7 @@ class World {
   void complete(NodeId id, Call& call, Instant at);
   void act_on(NodeId id, Notice& notice);
   void start_workers(NodeId id);
+  void start_in_background(NodeId id, BackgroundWork work, Instant at);
   void stop_workers(NodeId id);
   void report_if_workers_stopped(NodeId id);
   bool is_stale(const Record& record);  // a call or timer that is outdated; see Record::age

@@ -362,6 +362,7 @@ void World::restart_node(NodeId id) {
   state.core = std::move(core);
   state.worker_main = std::move(worker_main);
   state.workers.clear();
+  state.background.clear();
   state.killed = state.over = state.started = state.stopping_workers = state.frozen =
       state.loop_due = false;
   // Messages still in flight were meant for the old process.

@@ -10,7 +10,7 @@ namespace hemiola::sim {
 
 namespace {
 
-const std::string kMembershipChanges = "the membership changes";
+const std::string kMembershipChanges = "the membership changes", kJobIsOver = "the job is over";
 
 }  // namespace
 
@@ -61,7 +61,8 @@ void World::handle(NodeId id, uint32_t slot) {
 // True for events from workers or state machines that no longer exist.
 bool World::is_stale(const Record& record) {
   const Node& state = node(record.node);
-  if (record.type == EventType::call) return record.age != state.generation;
+  if (record.type == EventType::call)
+    return record.age != (record.is_from_background ? state.incarnation : state.generation);
   if (record.type != EventType::timer) return false;
   const bool survives_membership = keeps_timers(static_cast<StateMachineId>(record.number));
   return record.age != (survives_membership ? state.incarnation : state.generation);
@@ -140,6 +141,8 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
           .age = keeps_timers(wake.target) ? state.incarnation : state.generation,
           .tag = wake.tag});
   }
+  for (BackgroundWork& work : out_.background)
+    start_in_background(id, std::exchange(work, nullptr), at);
   for (Call* call : out_.completions) complete(id, *call, at);
   if (options_.log) {
     for (const Outbox::Line& line : out_.lines) options_.log(now_, id, line.level, line.text);
@@ -237,6 +240,10 @@ void World::end_job(NodeId id, const JobOver& over) {
       push_resume(worker, now_);
     }
   }
+  for (const uint32_t index : state.background) {
+    workers_[index]->over_ = &kJobIsOver;
+    push_resume(*workers_[index], now_);
+  }
   leave(id);
 }
 
@@ -257,6 +264,15 @@ void World::start_workers(NodeId id) {
     workers_.back()->since_ = now_;
     push_resume(*workers_.back(), now_ + network_->up_to(options_.start_spread));
   }
+}
+
+void World::start_in_background(NodeId id, BackgroundWork work, Instant at) {
+  Node& state = node(id);
+  const auto index = static_cast<uint32_t>(workers_.size());
+  workers_.push_back(
+      std::make_unique<Worker>(*this, kNoWorker, id, index, state.incarnation, std::move(work)));
+  state.background.push_back(index);
+  push_resume(*workers_.back(), at);
 }
 
 void World::stop_workers(NodeId id) {
@@ -290,10 +306,16 @@ void World::report_if_workers_stopped(NodeId id) {
 void World::complete(NodeId id, Call& call, Instant at) {
   call.done.store(1, std::memory_order_release);
   const Node& state = node(id);
+  const auto wake = [&](uint32_t index) {
+    const Worker& worker = *workers_[index];
+    if (worker.waiting_for_ == &call) push_resume(worker, std::max(hand_over(at), worker.since_));
+  };
   const uint32_t local_index = call.worker.value - state.self.first_worker.value;
-  if (local_index >= state.workers.size()) return;
-  const Worker& worker = *workers_[state.workers[local_index]];
-  if (worker.waiting_for_ == &call) push_resume(worker, std::max(hand_over(at), worker.since_));
+  if (call.worker == kNoWorker) {
+    std::ranges::for_each(state.background, wake);
+  } else if (local_index < state.workers.size()) {
+    wake(state.workers[local_index]);
+  }
 }
 
 // ---- the membership store
@@ -361,7 +383,7 @@ void World::resume(uint32_t slot) {
   trace_.note(uint64_t{worker.id_.value} << 32 | static_cast<uint64_t>(now_.ns & UINT32_MAX));
   worker.fiber_.resume();
   if (!worker.fiber_.finished()) return;
-  --workers_left_;
+  if (std::erase(state.background, worker.index_) == 0) --workers_left_;
   if (trace_.recording()) {
     trace_.line(now_, worker.node_, "returned", fmt::format("w{}", worker.id_.value));
   }

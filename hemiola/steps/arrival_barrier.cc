@@ -71,8 +71,8 @@ void ArrivalBarrier::on_state_received(NodeId node, Instant now) {
 void ArrivalBarrier::request_transfer(NodeId donor, Instant now, Outbox& out) {
   donor_ = donor;
   transfer_began_ = now;
-  out.send(donor, Kind::send_state,
-           encode(SendState{++transfers_, {need_state_.begin(), need_state_.end()}}));
+  out.send(donor, Kind::save_state,
+           encode(StateOffer{{need_state_.begin(), need_state_.end()}, donor}));
 }
 
 std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
@@ -115,7 +115,10 @@ std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
 
 std::vector<NodeId> ArrivalBarrier::take_released(Instant now, Outbox& out) {
   if (waiting_.empty()) return {};
-  if (!need_state_.empty() && !donor_) request_transfer(waiting_.front(), now, out);
+  if (!need_state_.empty() && !donor_) {
+    const auto donor = std::ranges::find(waiting_, earlier_donor_.value_or(waiting_.front()));
+    if (donor != waiting_.end()) request_transfer(*donor, now, out);
+  }
   const bool all_have_arrived = released_ + waiting_.size() == jury_.nodes();
   if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) {
     if (const auto donor = compare_models(out)) request_transfer(*donor, now, out);

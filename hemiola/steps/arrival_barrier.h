@@ -5,7 +5,7 @@
 //
 // - Of two programs with different positions or data, the junior one fails. No step is committed
 //   before all have arrived, so nothing that it has computed in this step counts.
-// - A process without a model receives the state of the first program to arrive, and loads it when
+// - A process without a model fetches the state of the first program to arrive, and loads it when
 //   it reaches the same position. The job cannot get past that position without it.
 // - If the programs announce digests of their models, the jury decides between weights that are far
 //   apart, unless the rest of the state differs too, such as the learning rate: then the program is
@@ -35,6 +35,8 @@ class ArrivalBarrier {
   explicit ArrivalBarrier(Jury& jury) : jury_(jury) {}
 
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
+  // Its snapshot from the last generation may have been fetched in part, so it is the donor again.
+  void set_has_offered_state(NodeId node) { earlier_donor_ = node; }
   bool all_have_model() const { return need_state_.empty(); }
 
   struct Mismatch {
@@ -66,8 +68,8 @@ class ArrivalBarrier {
 
   Jury& jury_;
   std::set<NodeId> need_state_;  // nodes that have no model, or one that differs
-  std::optional<NodeId> donor_;  // the node that is sending its state to `need_state_`
-  uint32_t transfers_ = 0;
+  std::optional<NodeId> donor_;  // the node that offers its state to `need_state_`
+  std::optional<NodeId> earlier_donor_;
   Instant transfer_began_;
   bool insists_on_repair_ = false;
   bool has_verdict_ = false;  // then nobody proceeds in this generation

@@ -1,6 +1,6 @@
 // The program's blocking calls to StepStateMachine, which fills in the fields marked "out".
 //
-// A new process first calls FetchState. A program calls Arrive at each step and each collective
+// A new process first calls AwaitState. A program calls Arrive at each step and each collective
 // operation, and again after a membership change. In an exact step it then repeats NextMicroBatch,
 // ClaimMicroBatch and ReportMicroBatch until the commit. In a local step it calls only TakeShare.
 #pragma once
@@ -14,15 +14,15 @@
 #include "hemiola/core/conviction.h"
 #include "hemiola/core/state_machine.h"
 #include "hemiola/steps/messages.h"
-#include "hemiola/steps/state_transfer.h"
 #include "hemiola/table/store/row_targets.h"
 
 namespace hemiola::steps {
 
 enum class Op : uint8_t {
-  fetch_state,
+  await_state,
   arrive,
-  give_state,
+  offer_state,
+  accept_state,
   next,
   claim,
   report,
@@ -36,11 +36,10 @@ struct StepCall : Call {
   Op op;
 };
 
-// Waits until the node has the model. There is no snapshot to load if the job has started from the
-// program's own initial values.
-struct FetchState : StepCall {
-  FetchState() : StepCall(Op::fetch_state) {}
-  std::optional<Snapshot> snapshot;  // out
+// Waits until the node has the model, or is offered one.
+struct AwaitState : StepCall {
+  AwaitState() : StepCall(Op::await_state) {}
+  std::optional<StateOffer> offer;  // out
 };
 
 // Announces the step or operation (arrival_barrier.h). Unless the answer is `proceed`, the program
@@ -48,26 +47,31 @@ struct FetchState : StepCall {
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,
-    give_state,  // send the program's state to other nodes, by calling GiveState
-    load_state,  // load the state in `snapshot`
-    committed,   // the program is at a step that is already committed
+    save_state,   // hold a snapshot, and call OfferState
+    fetch_state,  // fetch the snapshot of `offer`, call AcceptState, and load it
+    committed,    // the program is at a step that is already committed
   };
 
   Arrive() : StepCall(Op::arrive) {}
   Arrival arrival;
 
   Answer answer = Answer::proceed;      // out
-  std::optional<Snapshot> snapshot;     // out
+  StateOffer offer;                     // out
   std::vector<Conviction> convictions;  // out: those since the last arrival
   std::optional<OtherBits> other_bits;  // out: likewise
   Duration time_of_transfers;           // out: see Proceed
 };
 
-// Completes when the nodes that need the program's state have received it.
-struct GiveState : StepCall {
-  GiveState() : StepCall(Op::give_state) {}
-  std::vector<std::span<const std::byte>> parts;  // the last is the state of the grid
-  std::string note;                               // see runtime/steps/state_note.h
+// The node must hold the snapshot until its program proceeds.
+struct OfferState : StepCall {
+  explicit OfferState(uint64_t id) : StepCall(Op::offer_state), snapshot(id) {}
+  uint64_t snapshot;
+};
+
+// From this call on the node has the model.
+struct AcceptState : StepCall {
+  explicit AcceptState(Bytes its_grid) : StepCall(Op::accept_state), grid(std::move(its_grid)) {}
+  Bytes grid;  // RoundingGrid::state()
 };
 
 // Waits for a micro-batch of `step` to compute, or for the commit of that step.

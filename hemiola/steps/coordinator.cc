@@ -116,6 +116,7 @@ void Coordinator::resume(Instant now, Outbox& out) {
   open_ = furthest->second.open;
   for (auto& entry : statuses_) {
     if (!entry.second.has_model) barrier_.set_lacks_model(entry.first);
+    if (entry.second.has_offered_state) barrier_.set_has_offered_state(entry.first);
     needs_audit_ = needs_audit_ || entry.second.needs_audit;
     if (rows_)
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);

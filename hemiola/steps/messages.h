@@ -1,5 +1,5 @@
 // The messages of exact and local steps, except those in chunked_sum.h, machines.h,
-// result_digest.h, state_transfer.h and rows/. They travel over reliable streams. Checkpoints have
+// result_digest.h and rows/. They travel over reliable streams. Checkpoints have
 // OpenStep and StepOutcome too, so their fields must not change. A NodeId here is
 // a rank. decode() throws Error for a malformed body.
 #pragma once
@@ -70,10 +70,12 @@ struct StepStatus {
   LocalPlanning planning;
   double micro_batch_seconds = 0;  // as far as they are known
   bool needs_audit = false;        // it has had none, or its last one was interrupted
+  bool has_offered_state = false;  // at the position at which its program still waits
   RowStatus rows = {};
 
   auto fields() {
-    return std::tie(has_model, open, added, planning, micro_batch_seconds, needs_audit, rows);
+    return std::tie(has_model, open, added, planning, micro_batch_seconds, needs_audit,
+                    has_offered_state, rows);
   }
 };
 
@@ -111,12 +113,14 @@ struct Proceed {
   auto fields() { return std::tie(time_of_transfers); }
 };
 
-// Kind::send_state, leader -> a node whose program waits after its Arrival.
-struct SendState {
-  uint32_t transfer = 0;  // counts them in this generation
+// Kind::save_state, leader -> a node whose program waits after its Arrival, without `snapshot`.
+// With it, Kind::state_offer from that node to each of `to`.
+struct StateOffer {
   std::vector<NodeId> to;
+  NodeId donor;
+  uint64_t snapshot = 0;  // its id
 
-  auto fields() { return std::tie(transfer, to); }
+  auto fields() { return std::tie(to, donor, snapshot); }
 };
 
 // Kind::steps_failed, leader -> node: the node cannot continue.

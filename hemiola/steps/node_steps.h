@@ -18,7 +18,6 @@
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/rows/held_rows.h"
 #include "hemiola/steps/speed_estimate.h"
-#include "hemiola/steps/state_transfer.h"
 
 namespace hemiola::steps {
 
@@ -45,12 +44,10 @@ struct NodeSteps {
   Accumulator accumulator;
   std::optional<HeldRows> rows;  // if the job has tables
 
-  // The program has an up-to-date copy of the model, or will get it from `snapshot`.
+  // The program has an up-to-date copy of the model, or a snapshot of it.
   bool has_model = false;
   bool is_receiving_state = false;
-  bool starts_from_saved_model = false;  // whose weights are in ExactModel::averaged
-  // Kept until the program loads it.
-  std::optional<Snapshot> snapshot;
+  bool has_offered_state = false;  // see StepStatus
 
   SpeedEstimate speed;  // for the leader of the next generation
 
@@ -73,7 +70,7 @@ struct NodeSteps {
   OpenStep previous;      // a program may still be in it
   StepOutcome committed;  // of the step before the open one
 
-  // The remaining members are for local steps, which also use `has_model` and `snapshot`.
+  // The remaining members are for local steps, which also use `has_model`.
   LocalPlanning planning;
   // By step, from the program's current step on.
   std::map<uint64_t, Share> shares;

@@ -24,8 +24,7 @@ enum class Sabotage : uint8_t {
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after a membership change, local steps are planned a second time
   keeps_revoked_lease,  // a node adds leased micro-batches that the leader has taken back
-  copies_state_to_each,  // the donor sends its state to each new node itself
-  forgets_grid,          // a new node gets the model without the state of the grid
+  forgets_grid,         // a new node gets the model without the state of the grid
   ignores_fall,  // a step is not repeated if its gradients have become too small for the grid
   // With sums on a device:
   repeats_onto_old_sum,  // the sum is not cleared when a step is repeated
@@ -53,8 +52,7 @@ enum class Sabotage : uint8_t {
 
 // Tests change these values, so that a small job behaves like a large one.
 struct Tuning {
-  size_t chunk_values = size_t{32} << 10;        // most values in an all-reduce message
-  size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
+  size_t chunk_values = size_t{32} << 10;  // most values in an all-reduce message
   // How much of its partial sums a node sends ahead of the results: what 1 Gbit/s carries in a
   // round trip of 270 ms. A job with many machines may exceed this, so that each has a chunk to
   // work on.

@@ -15,7 +15,6 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
       sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.host,
            steps.accumulator),
-      transfer_(self, steps.options.tuning),
       failure_(steps.exclusion) {
   steps.is_receiving_state = false;
   if (steps.rows) rows_.emplace(steps, self, static_cast<uint32_t>(members.size()));
@@ -52,7 +51,6 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
     }
   }
 
-  keep_received_state(out);
   report_result_if_complete(out);
   const bool can_serve = knows_open_step_ && (!rows_ || rows_->is_ready());
   if (call_ && failure_) {
@@ -66,8 +64,13 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
 }
 
 void StepStateMachine::send_status(Outbox& out) {
-  StepStatus status{steps_.has_model,       steps_.open,       steps_.added, steps_.planning,
-                    steps_.speed.settled(), steps_.needs_audit};
+  StepStatus status{steps_.has_model,
+                    steps_.open,
+                    steps_.added,
+                    steps_.planning,
+                    steps_.speed.settled(),
+                    steps_.needs_audit,
+                    steps_.has_offered_state};
   if (steps_.rows) status.rows = steps_.rows->status();
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
@@ -125,18 +128,12 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::row_piece:
     case Kind::last_row_piece:
       return rows_.value().on_message(message, out);
-    case Kind::send_state:
-      state_request_ = decode<SendState>(message.body);
-      return require_well_formed(!state_request_->to.empty());
+    case Kind::save_state:
+      offer_to_make_ = decode<StateOffer>(message.body);
+      return;
     case Kind::state_offer:
-    case Kind::state_sample_wanted:
-    case Kind::state_sample:
-    case Kind::state_wanted:
-    case Kind::state_chunk:
-    case Kind::state_complete:
-    case Kind::state_released:
-      if (auto snapshot = transfer_.on_message(message, now, out)) received_ = std::move(snapshot);
-      steps_.is_receiving_state = transfer_.is_receiving();
+      offer_ = decode<StateOffer>(message.body);
+      steps_.is_receiving_state = true;
       return;
     default:
       require_well_formed(coordinator_.has_value());
@@ -229,33 +226,39 @@ void StepStateMachine::on_plan(const LocalStepPlan& plan) {
   if (!plan.share.empty()) steps_.shares[plan.planning.planned_steps - 1] = plan.share;
 }
 
-// The received state is accepted only once the open step is known, because a node that has the
-// model may be the only one to survive.
-void StepStateMachine::keep_received_state(Outbox& out) {
-  if (!received_ || !knows_open_step_) return;
-  steps_.snapshot = std::exchange(received_, std::nullopt);
-  Bytes& state = steps_.snapshot->state;
-  RoundingGrid& grid = steps_.accumulator.grid();
-  require_well_formed(state.size() >= grid.state().size());
-  const size_t of_program = state.size() - grid.state().size();
+void StepStateMachine::offer_state(uint64_t snapshot, Outbox& out) {
+  HEMIOLA_CHECK(offer_to_make_ && steps_.has_model);
+  StateOffer offer = *std::exchange(offer_to_make_, std::nullopt);
+  offer.snapshot = snapshot;
+  steps_.has_offered_state = true;
+  for (const NodeId receiver : offer.to) out.send(receiver, Kind::state_offer, encode(offer));
+}
+
+// Like every call, this waits until the open step is known, because a node that has the model may
+// be the only one to survive.
+void StepStateMachine::accept_state(const Bytes& grid, Outbox& out) {
+  HEMIOLA_CHECK(steps_.is_receiving_state);
   if (steps_.options.tuning.sabotage != Sabotage::forgets_grid)
-    grid.load(state.span().subspan(of_program));
-  state = state.slice(0, of_program);
+    steps_.accumulator.grid().load(grid.span());
   steps_.is_newcomer = steps_.is_newcomer || !steps_.has_model;
   steps_.has_model = true;
+  steps_.is_receiving_state = steps_.has_offered_state = false;
   out.send(kLeader, Kind::state_received, {});
 }
 
 bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
   switch (call.op) {
-    case Op::fetch_state:
-      if (!steps_.has_model) return false;
-      static_cast<FetchState&>(call).snapshot = std::exchange(steps_.snapshot, std::nullopt);
-      return true;
+    case Op::await_state:
+      if (steps_.has_model) return true;
+      return (static_cast<AwaitState&>(call).offer = std::exchange(offer_, {})).has_value();
     case Op::arrive:
       return serve_arrival(static_cast<Arrive&>(call), out);
-    case Op::give_state:
-      return serve_state(static_cast<GiveState&>(call), out);
+    case Op::offer_state:
+      offer_state(static_cast<OfferState&>(call).snapshot, out);
+      return true;
+    case Op::accept_state:
+      accept_state(static_cast<AcceptState&>(call).grid, out);
+      return true;
     case Op::next:
       return serve_next(static_cast<NextMicroBatch&>(call), now);
     case Op::answer:
@@ -303,17 +306,17 @@ void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out
 
 bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
   using Answer = Arrive::Answer;
-  if (steps_.snapshot) {
-    call.snapshot = std::exchange(steps_.snapshot, std::nullopt);
-    call.answer = Answer::load_state;
+  if (offer_) {
+    call.offer = *std::exchange(offer_, std::nullopt);
+    call.answer = Answer::fetch_state;
   } else if (proceed_) {
     call.time_of_transfers = std::exchange(proceed_, std::nullopt)->time_of_transfers;
-    has_arrived_ = false;
+    has_arrived_ = steps_.has_offered_state = false;
     call.convictions = std::exchange(steps_.convictions, {});
     call.other_bits = std::exchange(steps_.other_bits, std::nullopt);
     call.answer = Answer::proceed;
-  } else if (state_request_) {
-    call.answer = Answer::give_state;
+  } else if (offer_to_make_) {
+    call.answer = Answer::save_state;
   } else if (call.arrival.is_step() && call.arrival.steps_done < steps_.open.step) {
     call.answer = Answer::committed;
   } else {
@@ -323,14 +326,6 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
     return false;
   }
   return true;
-}
-
-bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
-  if (!is_giving_) {
-    transfer_.give(*std::exchange(state_request_, std::nullopt), call.parts, call.note, out);
-  }
-  is_giving_ = transfer_.is_giving();
-  return !is_giving_;
 }
 
 bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out) {

@@ -2,8 +2,7 @@
 // it, and a failure must neither lose a micro-batch nor count one twice.
 //
 //   1. Each program announces its arrival at the step (arrival_barrier.h), and the leader assigns
-//   it
-//      micro-batches (scheduler.h).
+//      it micro-batches (scheduler.h).
 //   2. A slow node's micro-batch may also go to a second node, but a gradient cannot be removed
 //      from a sum. So a node *claims* a micro-batch from the leader before adding it to its
 //      accumulator, unless it has a lease (lease.h).
@@ -65,12 +64,12 @@ class StepStateMachine : public StateMachine {
   void on_lease_revoked(Outbox& out);
   void send_reports(Outbox& out);
   void on_plan(const LocalStepPlan& plan);
-  void keep_received_state(Outbox& out);
 
   // Each of these takes the call as far as is possible now, and returns whether it is complete.
   bool serve(StepCall& call, Instant now, Outbox& out);
   bool serve_arrival(Arrive& call, Outbox& out);
-  bool serve_state(GiveState& call, Outbox& out);
+  void offer_state(uint64_t snapshot, Outbox& out);
+  void accept_state(const Bytes& grid, Outbox& out);
   bool serve_next(NextMicroBatch& call, Instant now);
   void answer_audit(AuditAnswer answer, Instant now, Outbox& out);
   bool serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out);
@@ -86,13 +85,10 @@ class StepStateMachine : public StateMachine {
   StepOutcome outcome_of_sum_;
   bool has_sum_ = false;  // and has not reported its result yet
   std::optional<RowExchange> rows_;
-  StateTransfer transfer_;
-  std::optional<Snapshot> received_;
 
   StepCall* call_ = nullptr;          // the call in which the program waits, if any
   bool has_arrived_ = false;          // the arrival was sent, and the program has not proceeded yet
   bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
-  bool is_giving_ = false;            // the transfer for the program's GiveState has begun
   bool has_requested_share_ = false;  // the share of a local step was requested and has not come
   // The micro-batches that were added under a lease. They are reported to the leader together.
   MicroBatchesAdded unreported_;
@@ -103,7 +99,7 @@ class StepStateMachine : public StateMachine {
   // What the leader has sent, which is kept until the program takes it.
   bool knows_open_step_ = false;  // no call is served until this is set
   std::optional<Proceed> proceed_;
-  std::optional<SendState> state_request_;
+  std::optional<StateOffer> offer_to_make_, offer_;
   std::optional<Assignment> assignment_;  // the micro-batch to compute next
   std::optional<AuditRequest> audit_;
   Lease lease_;

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <span>
 
-#include "hemiola/storage/program_state.h"
+#include "hemiola/storage/snapshot_parts.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/number_text.h"
@@ -32,7 +32,8 @@ std::optional<uint32_t> sequence_of(std::string_view name) {
 // Whether a checkpoint can have a file of this name. Its folder may also hold the user's own files.
 bool is_checkpoint_file(std::string_view name) {
   return name.find(".safetensors") != name.npos || name.starts_with("names.") ||
-         name.starts_with("state.") || name.starts_with("node-") || name.starts_with(kManifestFile);
+         name.starts_with("state.") || name == kPositionPart || name.starts_with(kManifestFile) ||
+         name.starts_with("node-");  // up to 0.4, each node wrote a list of its files
 }
 
 bool is_folder(const std::string& path) {
@@ -61,8 +62,6 @@ void require_checksum(const std::string& path, const StoredFile& file, uint32_t 
 }  // namespace
 
 std::string checkpoint_name(uint32_t sequence) { return fmt::format("ckpt-{:06}", sequence); }
-
-std::string part_file(uint32_t node) { return fmt::format("node-{}.json", node); }
 
 std::vector<CheckpointPlace> checkpoints_in(const std::string& folder) {
   std::vector<CheckpointPlace> places;
@@ -143,13 +142,13 @@ void verify_file(const std::string& path, const StoredFile& file) {
 void verify(const std::string& folder, const Manifest& manifest) {
   for (const StoredFile& file : manifest.files()) {
     const std::string path = folder + "/" + file.name;
-    if (file != manifest.program_file) {
+    if (file != manifest.program_file && file != manifest.position_file) {
       verify_file(path, file);
       continue;
     }
-    // The program's file has a format of its own, and may be too large to be read into memory.
+    // These have formats of their own, and may be too large to be read into memory.
     require_size(path, file);
-    require_checksum(path, file, crc32(map_program_state(folder, manifest)->bytes.span()));
+    require_checksum(path, file, crc32(map_part(folder, file).span()));
   }
 }
 

@@ -30,8 +30,8 @@ TEST(CheckpointFolder, Checkpoints_are_listed_by_number_and_other_folders_are_ig
 TEST(CheckpointFolder, A_path_may_name_a_run_its_checkpoint_folder_or_one_checkpoint) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("run/checkpoints"), 1);
-  job.epoch_and_wait();
-  job.epoch_and_wait();
+  job.epoch();
+  job.epoch();
   EXPECT_EQ(resolve_checkpoints(folder.path("run")).size(), 2U);
   EXPECT_EQ(resolve_checkpoints(folder.path("run/checkpoints/")).size(), 2U);
   const auto one = resolve_checkpoints(folder.path("run/checkpoints/ckpt-000001"));
@@ -48,7 +48,7 @@ TEST(CheckpointFolder, A_path_may_name_a_run_its_checkpoint_folder_or_one_checkp
 TEST(CheckpointFolder, Removing_a_checkpoint_keeps_files_that_do_not_belong_to_it) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
-  job.epoch_and_wait();
+  job.epoch();
   folder.write("c/ckpt-000001/notes.txt", "mine");
   remove_checkpoint(folder.path("c/ckpt-000001"), disk());
   EXPECT_EQ(names_in(folder.path("c/ckpt-000001")), std::vector<std::string>{"notes.txt"});

@@ -1,88 +1,32 @@
-// Imitates the nodes of a job with one thread each, which take checkpoints but do not train.
+// Imitates the nodes of a job, which take checkpoints but do not train.
 #pragma once
 
-#include <condition_variable>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
+#include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/io/faulty_disk_for_test.h"
 #include "hemiola/storage/checkpoint.h"
 #include "hemiola/storage/model_for_test.h"
-#include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 
-class ThreadAllReduce {
- public:
-  explicit ThreadAllReduce(size_t members) : members_(members) {}
-
-  std::vector<double> sum(std::vector<double> own) {
-    std::unique_lock lock(mutex_);
-    if (arrived_ == 0) sum_.assign(own.size(), 0);
-    HEMIOLA_CHECK(sum_.size() == own.size());
-    for (size_t i = 0; i < own.size(); ++i) sum_[i] += own[i];
-    const uint64_t round = round_;
-    if (++arrived_ == members_) {
-      arrived_ = 0;
-      ++round_;
-      result_ = sum_;
-      changed_.notify_all();
-    }
-    changed_.wait(lock, [&] { return round_ != round; });
-    return result_;
-  }
-
- private:
-  const size_t members_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  size_t arrived_ = 0;
-  uint64_t round_ = 0;
-  std::vector<double> sum_, result_;
-};
-
-class QuietPort final : public WorkerPort {
- public:
-  explicit QuietPort(WorkerId worker) : worker_(worker) {}
-  WorkerId worker() const override { return worker_; }
-  void post(Call&) override { HEMIOLA_CHECK(false); }
-  void wait(Call&) override {}
-  Instant now() override { return time_ = time_ + milliseconds(1); }
-  Instant peek_time() override { return time_; }
-  void spend(Duration) override {}
-  void sleep(Duration) override {}
-
- private:
-  WorkerId worker_;
-  Instant time_;
-};
-
 // A job whose tables show in which epoch they were saved. In epoch e every float of row k,
 // including the optimiser's state, is k + 1000 e.
 struct CheckpointedJob {
-  CheckpointedJob(std::string folder, uint32_t nodes, const FileStore& store = disk(),
-                  CheckpointOptions wanted = {.every = {.epochs = 1}, .buffer_bytes = 64})
-      : options(std::move(wanted)) {
-    options.folder = std::move(folder);
+  // With `separate_disks`, the folders of all nodes but the first have their rank appended.
+  CheckpointedJob(const std::string& folder, uint32_t nodes, const FileStore& store = disk(),
+                  CheckpointOptions options = {}, bool separate_disks = false) {
     for (uint32_t n = 0; n < nodes; ++n) {
+      options.folder = folder + (separate_disks && n > 0 ? std::to_string(n) : "");
       sets.push_back(test_tables(shapes(), n, nodes));
-      // The 0 is the seconds already spent on training, which only a resumed job has.
       checkpoints.push_back(std::make_unique<Checkpoints>(
-          options, base_manifest(), data(), 0,
-          [this](Level, const std::string& line) {
-            const std::lock_guard lock(mutex);
-            logged.push_back(line);
-          },
-          store,
-          [this](const std::string& saved_in) {
-            const std::lock_guard lock(mutex);
-            saved.push_back(saved_in);
-          }));
+          options, base_manifest(), data(), /*elapsed=*/0,
+          [this](Level, const std::string& line) { logged.push_back(line); }, store,
+          [this](const std::string& saved_in) { saved.push_back(saved_in); }));
     }
   }
 
@@ -109,9 +53,9 @@ struct CheckpointedJob {
     return static_cast<float>(key + 1000 * epoch);
   }
 
-  // Simulates one more epoch, and then lets all nodes begin a checkpoint if one is due.
-  void epoch(bool last = false, double seconds = 1) {
-    elapsed += seconds;
+  // Simulates one more epoch, and then writes a checkpoint.
+  void epoch() {
+    elapsed += 1;
     progress_log.close(progress_log.pass(), {.blocks = {0.5, 10}, .ended = elapsed});
     progress_log.close(progress_log.pass(), {.ended = elapsed});
     const uint32_t now = progress_log.pass() / 2;
@@ -123,39 +67,26 @@ struct CheckpointedJob {
         });
       }
     }
-    ThreadAllReduce all_reduce(sets.size());
-    std::vector<std::thread> threads;
-    for (uint32_t n = 0; n < sets.size(); ++n) {
-      threads.emplace_back([&, n] {
-        QuietPort port(WorkerId{n});
-        Checkpoints::Point point{.log = [&] { return progress_log; },
-                                 .epoch = now,
-                                 .elapsed = elapsed,
-                                 .last = last,
-                                 .tables = *sets[n],
-                                 .examples = 10,  // in a pass
-                                 .epochs = [&] { return records; },
-                                 .program_state = program_state,
-                                 .shards = shards};
-        checkpoints[n]->take_if_due(point, port,
-                                    [&](auto own) { return all_reduce.sum(std::move(own)); });
-      });
-    }
-    for (std::thread& thread : threads) thread.join();
-  }
-  void epoch_and_wait() {
-    epoch();
-    wait_until_written();
-  }
-  void wait_until_written() {
-    for (const auto& c : checkpoints) c->finish(true);
+    test::TransferNodes nodes(static_cast<uint32_t>(sets.size()));
+    Checkpoints::Plan plan{.generation = Generation{1}, .members = nodes.membership.members};
+    for (const auto& own : checkpoints) plan.number = std::max(plan.number, own->next_number());
+    nodes.run([&](uint32_t rank, WorkerPort& port) {
+      Manifest manifest = base_manifest();
+      manifest.examples = 10;
+      manifest.progress_log = progress_log;
+      manifest.epochs = records;
+      Snapshot own = rank == 0 ? program_state : Snapshot();
+      if (!own.parts.empty()) manifest.program_file.name = own.parts[0].name;
+      for (Part& part : parts_of_tables(shards_of(*sets[rank]), rank)) own.parts.push_back(part);
+      if (rank % 2 == 1) own.detach();
+      plan.rank = rank;
+      checkpoints[rank]->begin(plan, manifest, own, port);
+      while (checkpoints[rank]->is_busy()) port.sleep(milliseconds(1));
+    });
   }
 
-  CheckpointOptions options;
   std::vector<std::unique_ptr<TableSet>> sets;  // by node
-  std::function<ProgramState()> program_state;
-  std::function<Checkpoints::Contents()> shards;
-  std::mutex mutex;  // guards logged and saved
+  Snapshot program_state;
   std::vector<std::string> logged;
   std::vector<std::string> saved;  // the folders of the checkpoints that were reported as saved
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;  // by node

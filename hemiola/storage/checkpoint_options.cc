@@ -45,10 +45,6 @@ void declare(Settings& s, CheckpointOptions& o) {
   s.add("checkpoint.keep", o.keep, "number of checkpoints to keep").from(1, 1e6);
   s.add("checkpoint.dir", o.folder,
         "folder for the checkpoints; by default checkpoints/ in the run's folder");
-  s.add("checkpoint.memory_mb", o.buffers,
-        "memory per node for buffering a checkpoint while training continues")
-      .from(2, 1e6)
-      .unit("MB");
 }
 
 }  // namespace hemiola

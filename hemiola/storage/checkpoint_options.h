@@ -1,6 +1,7 @@
 // The settings of the section [checkpoint].
 #pragma once
 
+#include <cmath>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -24,20 +25,13 @@ CheckpointEvery parse_every(std::string_view text);
 
 struct CheckpointOptions {
   CheckpointEvery every{.seconds = 600};
-  std::string folder;  // where checkpoints are written; each node must access it or upload to it
+  std::string folder;  // where checkpoints are written
   uint32_t keep = 2;
   uint32_t first_number = 1;  // see Flags::next_checkpoint
   // The checkpoints with resumed < number <= newest_at_resume were damaged, and are deleted. Both
   // are 0 unless the run has resumed from a checkpoint in `folder`.
   uint32_t resumed = 0, newest_at_resume = 0;
-  // Data that wait to be written to disk are held in `buffers` buffers of `buffer_bytes` each.
-  uint32_t buffer_bytes = 1 << 20;
-  uint32_t buffers = 64;
-  // How long node 0 waits for another node's part after writing its own. The short timeout applies
-  // once a node may have failed.
-  double part_timeout_seconds = 60, short_part_timeout_seconds = 2;
-  // Training then waits for the real disk in no virtual time, which keeps the run reproducible.
-  bool simulated = false;
+  double simulated_bytes_per_second = INFINITY;  // of the disk; a real run ignores it
 };
 
 void declare(Settings& s, CheckpointOptions& o);

@@ -159,7 +159,7 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
 void CheckpointReader::match_rows(size_t table) {
   const JobTable& now = now_.tables[table];
   const StoredTable& saved = spec(table);
-  if (saved.kinds == now.kinds && saved.names == names_file_of(now)) return;
+  if (saved.kinds == now.kinds && saved.names == feed_names(now, [](auto) {})) return;
   tables_[table].match = RowMatch(saved.kinds, read_names(good_.path, saved), now);
 }
 
@@ -307,6 +307,22 @@ std::vector<float> CheckpointReader::momentum() const {
     begin = end;
   }
   return all;
+}
+
+Snapshot CheckpointReader::program_state() const {
+  const Manifest& m = good_.manifest;
+  Snapshot state{.note = m.program_note};
+  for (const StoredFile& file : {m.program_file, m.grid_file}) {
+    if (!file.name.empty())
+      state.parts.push_back(Part::in_memory(file.name, {map_part(good_.path, file)}));
+  }
+  return state;
+}
+
+Bytes CheckpointReader::position() const {
+  const Manifest& m = good_.manifest;
+  return m.position_file.name.empty() ? Bytes::copy_of(m.position_of_version_3)
+                                      : map_part(good_.path, m.position_file);
 }
 
 // Uses memcpy because the tensor may be unaligned.

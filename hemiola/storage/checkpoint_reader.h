@@ -12,8 +12,8 @@
 
 #include "hemiola/core/state_fields.h"
 #include "hemiola/core/types.h"
-#include "hemiola/storage/program_state.h"
 #include "hemiola/storage/row_match.h"
+#include "hemiola/storage/snapshot_parts.h"
 #include "hemiola/storage/stored_rows.h"
 #include "hemiola/table/recovery/row_source.h"
 #include "hemiola/unstable/io/safetensors.h"
@@ -68,10 +68,9 @@ class CheckpointReader {
   // The outer optimiser's momentum, if any, table by table and row by row, with zeros for new rows.
   std::vector<float> momentum() const;
 
-  // The bytes stay valid without this reader. Throws Error as map_program_state() does.
-  std::optional<StoredProgramState> program_state() const {
-    return map_program_state(good_.path, good_.manifest);
-  }
+  // The bytes of these two stay valid without this reader. They throw Error as map_part() does.
+  Snapshot program_state() const;  // the program's own file comes first, if there is one
+  Bytes position() const;          // empty in a saved model
 
  private:
   // A matrix in a file of the checkpoint.

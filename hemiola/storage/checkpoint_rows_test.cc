@@ -15,7 +15,7 @@ using test::TempFolder;
 class CheckpointRowsTest : public testing::Test {
  protected:
   CheckpointRowsTest() : job_(folder_.path("c"), 2) {
-    for (int e = 0; e < 3; ++e) job_.epoch_and_wait();
+    for (int e = 0; e < 3; ++e) job_.epoch();
   }
 
   CheckpointRows rows(std::vector<uint32_t> begun, const std::string& resumed = "") {
@@ -70,7 +70,7 @@ TEST_F(CheckpointRowsTest, Checkpoints_of_another_run_in_the_same_folder_are_not
   EXPECT_EQ(rows(other.checkpoints[0]->begun()).newest(), 0U);
   EXPECT_EQ(rows({}).open(0), "");
   other.elapsed = 0.25;
-  other.epoch_and_wait();
+  other.epoch();
   damage("c/ckpt-000004/words.0.safetensors");
   CheckpointRows source = rows(other.checkpoints[0]->begun());
   EXPECT_EQ(source.newest(), 4U);
@@ -82,7 +82,7 @@ TEST_F(CheckpointRowsTest,
   CheckpointedJob other(folder_.path("c"), 2);
   while (other.progress_log.pass() < 20) other.progress_log.close({}, 0);
   other.elapsed = 0.25;
-  other.epoch_and_wait();
+  other.epoch();
   damage("c/ckpt-000004/words.0.safetensors");
   EXPECT_EQ(rows({4}).open(4), "");
 }
@@ -112,9 +112,9 @@ TEST(CheckpointRows, The_last_complete_checkpoint_is_found_after_many_that_have_
   const TempFolder folder;
   test::DiskWithOwnRename store;
   CheckpointedJob job(folder.path("c"), 1, store);
-  job.epoch_and_wait();
+  job.epoch();
   store.replacement = [](const std::string&, const std::string&) { return ENOSPC; };
-  for (int epoch = 0; epoch < 5; ++epoch) job.epoch_and_wait();
+  for (int epoch = 0; epoch < 5; ++epoch) job.epoch();
   CheckpointRows rows(folder.path("c"), job.checkpoints[0]->begun(), "", CheckpointedJob::data(),
                       [](Level, const std::string&) {});
   EXPECT_EQ(rows.newest(), 1U);

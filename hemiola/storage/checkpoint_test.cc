@@ -4,7 +4,6 @@
 
 #include <filesystem>
 
-#include "hemiola/core/environment_for_test.h"
 #include "hemiola/storage/checkpoint_for_test.h"
 #include "hemiola/storage/checkpoint_reader.h"
 
@@ -45,9 +44,9 @@ TEST(Checkpoint, Every_epoch_writes_a_checkpoint_and_the_last_two_are_kept) {
   for (const uint32_t nodes : {1U, 2U, 5U}) {
     const TempFolder folder;
     const std::string place = folder.path("run/checkpoints");
-    CheckpointedJob job(place, nodes);
+    CheckpointedJob job(place, nodes, disk(), {}, /*separate_disks=*/nodes == 5);
     for (uint32_t e = 1; e <= 4; ++e) {
-      job.epoch_and_wait();
+      job.epoch();
       const auto good = newest(place);
       ASSERT_TRUE(good);
       EXPECT_EQ(good->manifest.epoch(), e);
@@ -56,87 +55,12 @@ TEST(Checkpoint, Every_epoch_writes_a_checkpoint_and_the_last_two_are_kept) {
       expect_rows_of_one_epoch(*good);
     }
     EXPECT_EQ(sequences(place), (std::vector<uint32_t>{3, 4}));
-    // Temporary files are gone.
+    EXPECT_TRUE(names_in(place + "1").empty());
     EXPECT_EQ(names_in(place + "/ckpt-000004").size(), 2 * nodes + 1);
-    EXPECT_EQ(job.checkpoints[0]->totals().written, 4U);
-    EXPECT_GT(job.checkpoints[0]->totals().bytes, 4U * 4 * (23 * 6 + 5 * 2));
+    EXPECT_EQ(job.checkpoints[0]->state().totals.written, 4U);
+    EXPECT_GT(job.checkpoints[0]->state().totals.bytes, 4U * 4 * (23 * 6 + 5 * 2));
     EXPECT_TRUE(job.logged.empty()) << job.logged[0];
   }
-}
-
-TEST(Checkpoint, Checkpoints_are_taken_at_the_given_interval_and_after_the_last_epoch) {
-  const TempFolder folder;
-  CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {.epochs = 2}, .keep = 9});
-  for (uint32_t e = 1; e <= 5; ++e) {
-    job.epoch(e == 5);
-    job.wait_until_written();
-  }
-  std::vector<uint32_t> epochs;
-  for (const auto& place : checkpoints_in(folder.path("c"))) {
-    epochs.push_back(read_manifest(place.path).epoch());
-  }
-  EXPECT_EQ(epochs, (std::vector<uint32_t>{2, 4, 5}));
-}
-
-TEST(Checkpoint, With_a_time_interval_a_checkpoint_is_taken_at_the_next_end_of_an_epoch) {
-  const TempFolder folder;
-  CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {.seconds = 2.5}, .keep = 9});
-  std::vector<size_t> counts;
-  for (uint32_t e = 1; e <= 7; ++e) {
-    job.epoch_and_wait();
-    counts.push_back(checkpoints_in(folder.path("c")).size());
-  }
-  EXPECT_EQ(counts, (std::vector<size_t>{0, 0, 1, 1, 1, 2, 2}));
-}
-
-TEST(Checkpoint, Without_a_shared_folder_nothing_is_written_and_the_reason_is_logged_once) {
-  const TempFolder folder;
-  CheckpointedJob job(folder.path("a"), 3);
-  CheckpointOptions other = job.options;
-  other.folder = folder.path("b");
-  job.checkpoints[2] = std::make_unique<Checkpoints>(
-      other, CheckpointedJob::base_manifest(), CheckpointedJob::data(), 0,
-      [](Level, const std::string& line) { FAIL() << line; });
-  job.epoch_and_wait();
-  job.epoch_and_wait();
-  ASSERT_EQ(job.logged.size(), 1U);
-  EXPECT_NE(job.logged[0].find("the node of rank 2 does not see " + folder.path("a")),
-            std::string::npos)
-      << job.logged[0];
-  EXPECT_TRUE(names_in(folder.path("a")).empty());
-  EXPECT_FALSE(folder.has("b"));
-  EXPECT_EQ(job.checkpoints[0]->totals().skipped, 2U);
-}
-
-TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
-  using std::chrono::steady_clock;
-  const TempFolder folder;
-  const FaultyDisk slow({.slow = std::chrono::milliseconds(40)});
-  CheckpointedJob job(folder.path("c"), 2, slow, {.every = {.epochs = 1}, .buffers = 1000});
-  job.epoch_and_wait();
-  const auto begun = steady_clock::now();
-  job.epoch();
-  const auto blocked = steady_clock::now() - begun;
-  job.epoch();  // takes no checkpoint, because the previous one is still being written
-  job.wait_until_written();
-  const auto written = steady_clock::now() - begun;
-  EXPECT_GT(written, std::chrono::milliseconds(4 * 40)) << "the disk was not slow";
-  if (test::timed()) {
-    EXPECT_LT(blocked, written / 2);
-  }
-  ASSERT_EQ(job.logged.size(), 1U);
-  EXPECT_NE(job.logged[0].find("skipping the checkpoint of epoch 3"), std::string::npos)
-      << job.logged[0];
-  const auto good = newest(folder.path("c"));
-  ASSERT_TRUE(good);
-  EXPECT_EQ(good->manifest.epoch(), 2U);
-}
-
-TEST(Checkpoint, No_checkpoint_is_taken_if_no_interval_is_set) {
-  const TempFolder folder;
-  CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {}});
-  job.epoch(true);
-  EXPECT_FALSE(folder.has("c"));
 }
 
 // After each of these crashes the job must be able to resume from a whole epoch, and not from an
@@ -147,7 +71,7 @@ uint64_t disk_calls_per_checkpoint(uint32_t nodes) {
   const TempFolder folder;
   const FaultyDisk faulty({});
   CheckpointedJob job(folder.path("c"), nodes, faulty);
-  job.epoch_and_wait();
+  job.epoch();
   return faulty.calls();
 }
 
@@ -160,15 +84,12 @@ TEST_P(Crash, A_good_checkpoint_loads_after_a_crash_at_any_disk_call) {
       const TempFolder folder;
       const FaultyDisk fault_free({});
       CheckpointedJob job(folder.path("c"), nodes, fault_free);
-      job.epoch_and_wait();
-      job.epoch_and_wait();
+      job.epoch();
+      job.epoch();
       const FaultyDisk faulty({.at = at, .fault = Fault::crash, .seed = seed});
-      CheckpointOptions options = job.options;
-      options.short_part_timeout_seconds = options.part_timeout_seconds = 0.003;
-      CheckpointedJob faulty_job(folder.path("c"), nodes, faulty, options);
+      CheckpointedJob faulty_job(folder.path("c"), nodes, faulty);
       faulty_job.progress_log = job.progress_log;
       faulty_job.epoch();
-      for (const auto& c : faulty_job.checkpoints) c->finish(false);
       if (seed > 0) faulty.lose_power();
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
@@ -178,8 +99,8 @@ TEST_P(Crash, A_good_checkpoint_loads_after_a_crash_at_any_disk_call) {
       // The next run writes its checkpoints beside what the crash left, and removes that.
       CheckpointedJob next(folder.path("c"), nodes, fault_free);
       next.progress_log = *good->manifest.progress_log;
-      next.epoch_and_wait();
-      next.epoch_and_wait();
+      next.epoch();
+      next.epoch();
       ASSERT_TRUE(next.logged.empty()) << next.logged[0];
       ASSERT_EQ(newest(folder.path("c"))->manifest.epoch(), good->manifest.epoch() + 2);
       ASSERT_EQ(sequences(folder.path("c")).size(), 2U) << at;
@@ -196,14 +117,12 @@ TEST_P(Crash, A_full_disk_at_any_call_causes_only_a_warning_and_leaves_a_good_ch
       const TempFolder folder;
       const FaultyDisk fault_free({});
       CheckpointedJob job(folder.path("c"), nodes, fault_free);
-      job.epoch_and_wait();
+      job.epoch();
       const FaultyDisk faulty({.at = at, .fault = fault});
-      CheckpointOptions options = job.options;
-      options.part_timeout_seconds = 0.01;
-      CheckpointedJob faulty_job(folder.path("c"), nodes, faulty, options);
+      CheckpointedJob faulty_job(folder.path("c"), nodes, faulty);
       faulty_job.progress_log = job.progress_log;
-      faulty_job.epoch_and_wait();
-      const CheckpointTotals totals = faulty_job.checkpoints[0]->totals();
+      faulty_job.epoch();
+      const CheckpointTotals totals = faulty_job.checkpoints[0]->state().totals;
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
       expect_rows_of_one_epoch(*good);
@@ -230,8 +149,8 @@ TEST(Checkpoint, A_damaged_checkpoint_is_reported_once_and_the_previous_one_is_u
   const TempFolder folder;
   const std::string place = folder.path("c");
   CheckpointedJob job(place, 2);
-  job.epoch_and_wait();
-  job.epoch_and_wait();
+  job.epoch();
+  job.epoch();
   const std::string last = place + "/ckpt-000002";
   for (const std::string& name : names_in(last)) {
     const std::string path = last + "/" + name;
@@ -258,76 +177,28 @@ TEST(Checkpoint, A_damaged_checkpoint_is_reported_once_and_the_previous_one_is_u
   }
 }
 
-TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named_in_the_log) {
-  const TempFolder folder;
-  const FaultyDisk crashed({.at = 0, .fault = Fault::crash});
-  CheckpointOptions options{.every = {.epochs = 1}, .part_timeout_seconds = 0.05};
-  CheckpointedJob job(folder.path("c"), 3, disk(), options);
-  job.checkpoints[2] = std::make_unique<Checkpoints>(
-      [&] {
-        options.folder = folder.path("c");
-        return options;
-      }(),
-      CheckpointedJob::base_manifest(), CheckpointedJob::data(), 0,
-      [](Level, const std::string&) {}, crashed);
-  job.epoch_and_wait();
-  ASSERT_EQ(job.logged.size(), 1U);
-  EXPECT_NE(job.logged[0].find("node 2 has not written its part"), std::string::npos)
-      << job.logged[0];
-  EXPECT_FALSE(newest(folder.path("c")));
-}
-
 // A frozen node may wake, and write its part under the abandoned checkpoint's number.
 TEST(Checkpoint, The_number_of_an_abandoned_checkpoint_is_not_reused) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
-  job.epoch_and_wait();
+  job.epoch();
   remove_checkpoint(newest(folder.path("c"))->path, disk());
-  job.epoch_and_wait();
+  job.epoch();
   EXPECT_EQ(newest(folder.path("c"))->manifest.sequence, 2U);
 }
 
-TEST(Checkpoint, A_part_that_is_written_during_training_outlasts_the_timeouts_and_a_join) {
+TEST(Checkpoint, A_node_that_cannot_write_its_rows_is_named_and_the_previous_checkpoint_stays) {
   const TempFolder folder;
-  test::DiskWithOwnRename store;
-  std::atomic<bool> has_joined = false;
-  store.replacement = [&](const std::string& from, const std::string& to) {
-    has_joined.wait(false);
-    if (to.ends_with("plain.1.safetensors"))
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    return disk().rename(from, to);
-  };
-  CheckpointedJob job(
-      folder.path("c"), 2, store,
-      {.every = {.epochs = 1}, .part_timeout_seconds = 0.01, .short_part_timeout_seconds = 0.01});
-  job.shards = [] {
-    Checkpoints::Contents empty;
-    const JobData data = CheckpointedJob::data();
-    for (const auto& table : data.tables)
-      empty.emplace_back(table.spec, std::vector<PartitionView>());
-    return empty;
-  };
+  CheckpointedJob job(folder.path("c"), 3, disk(), {.keep = 1}, /*separate_disks=*/true);
   job.epoch();
-  job.checkpoints[0]->on_membership_change(true);
-  has_joined = true;
-  has_joined.notify_all();
-  job.checkpoints[1]->finish(true);
-  job.checkpoints[0]->finish(true);
-  EXPECT_EQ(job.saved.size(), 1U);
-}
-
-// A node that cannot upload a shard to the leader keeps it, and its smaller files may still arrive.
-TEST(Checkpoint, A_checkpoint_that_lacks_a_shard_does_not_replace_the_previous_one) {
-  const TempFolder folder;
-  test::DiskWithOwnRename store;
-  CheckpointedJob job(folder.path("c"), 2, store, {.every = {.epochs = 1}, .keep = 1});
-  job.epoch_and_wait();
-  store.replacement = [](const std::string& from, const std::string& to) {
-    return to.ends_with("plain.1.safetensors") ? disk().remove(from) : disk().rename(from, to);
-  };
-  job.epoch_and_wait();
-  EXPECT_EQ(job.checkpoints[0]->totals().failed, 1U);
+  fs::remove(folder.path("c2"));
+  folder.write("c2", "no folder");
+  job.epoch();
+  ASSERT_EQ(job.logged.size(), 1U);
+  EXPECT_NE(job.logged[0].find("node 2 on "), std::string::npos) << job.logged[0];
+  EXPECT_FALSE(job.checkpoints[0]->state().needs_other_writer);
   EXPECT_EQ(sequences(folder.path("c")), std::vector<uint32_t>{1});
+  EXPECT_TRUE(names_in(folder.path("c1")).empty());
 }
 
 }  // namespace

@@ -1,1 +1,1 @@
-hemiola_folder(storage events cluster table average io core kernels)
+hemiola_folder(storage transfer events cluster table average io core kernels)

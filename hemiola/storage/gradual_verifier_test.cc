@@ -12,7 +12,7 @@ namespace {
 TEST(GradualVerifier, Reads_in_portions_and_finds_a_changed_or_missing_file) {
   const test::TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
-  job.epoch_and_wait();
+  job.epoch();
   const std::string path = folder.path("c/ckpt-000001"), file = "c/ckpt-000001/words.0.safetensors";
   const auto portions = [&] {
     GradualVerifier verifier(path, read_manifest(path));

@@ -10,12 +10,12 @@
 namespace hemiola {
 namespace {
 
-struct Part {
+struct Piece {
   uint32_t small = 0;
   bool yes = false;
 };
 template <class F>
-void fields(F& f, Part& p) {
+void fields(F& f, Piece& p) {
   f("small", p.small), f("yes", p.yes);
 }
 
@@ -23,7 +23,7 @@ struct Whole {
   std::string text;
   uint64_t big = 0;
   double number = 0;
-  std::vector<Part> parts;
+  std::vector<Piece> parts;
   std::map<std::string, double> map;
   std::string option;
 };

@@ -96,7 +96,7 @@ void hex_field(F& f, const char* key, std::string& bytes) {
     digits += kDigits[static_cast<unsigned char>(c) / 16];
     digits += kDigits[static_cast<unsigned char>(c) % 16];
   }
-  f.maybe(key, digits, true);
+  f.maybe(key, digits, !digits.empty());
   if constexpr (F::kReads) {
     if (digits.size() % 2 != 0 || digits.find_first_not_of(kDigits) != digits.npos) {
       f.fail("`" + std::string(key) + "` is not hexadecimal");
@@ -125,17 +125,22 @@ void current_pass_fields(F& f, ProgressLog& v) {
   }
 }
 
+struct LogOf {
+  Manifest& m;
+};
+
 template <class F>
-void fields(F& f, ProgressLog& v) {
-  uint32_t pass = v.pass();
-  double ended = v.last_pass_ended();
-  std::string position = v.position();  // version 0.2 has none
-  f("pass", pass), f("last_pass_ended", ended), hex_field(f, "position", position);
+void fields(F& f, LogOf& progress) {
+  ProgressLog& log = *progress.m.progress_log;
+  uint32_t pass = log.pass();
+  double ended = log.last_pass_ended();
+  f("pass", pass), f("last_pass_ended", ended);
+  hex_field(f, "position", progress.m.position_of_version_3);
   if constexpr (F::kReads) {
     if (!(ended >= 0 && ended < 1e9)) f.fail("`last_pass_ended` is not a valid time");
-    v = ProgressLog(pass, ended, std::move(position));
+    log = ProgressLog(pass, ended);
   }
-  current_pass_fields(f, v);
+  current_pass_fields(f, log);
 }
 
 struct ProgramStateOf {
@@ -163,7 +168,9 @@ void fields(F& f, RunOf& run) {
   f("epochs", m.epochs);
   ProgramStateOf program_state{m};
   f.maybe("program_state", program_state, !m.program_file.name.empty());
-  f("progress", *m.progress_log);
+  f.maybe("position", m.position_file, !m.position_file.name.empty());
+  LogOf log{m};
+  f("progress", log);
 }
 
 template <class F>
@@ -223,14 +230,14 @@ bool has_right_checksum(std::string_view text) {
          std::string(kChecksumPrefix) + std::to_string(sum) + std::string(kManifestEnd);
 }
 
-void check(const Manifest& m, bool part, const JsonReader& f) {
+void check(const Manifest& m, const JsonReader& f) {
   std::set<std::string> names;
   if (m.tables.empty() && m.sequence == 0) f.fail("it has no tables");
   if (m.nodes == 0 || m.workers == 0 || m.planned_workers == 0 || m.nodes > kMaxNodes ||
       m.workers > kMaxWorkers || m.planned_workers > kMaxNodes * kMaxWorkers) {
     f.fail("its number of nodes or workers is out of range");
   }
-  if (m.averages && !part && m.replicas.size() != m.nodes) {
+  if (m.averages && m.replicas.size() != m.nodes) {
     f.fail("`replicas` must have one entry per node");
   }
   for (const StoredTable& t : m.tables) {
@@ -247,7 +254,7 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
     if (!t.kinds.empty() && rows_in_kinds != t.rows) {
       f.fail(quoted + "has a number of rows that differs from the sum over its `kinds`");
     }
-    if (m.averages || part || t.sparse() || rows == t.rows) continue;
+    if (m.averages || t.sparse() || rows == t.rows) continue;
     f.fail(fmt::format("{}has {} rows, but its shards have {}", quoted, t.rows, rows));
   }
   // Otherwise one small file, listed many times, could stand for a table of any size.
@@ -288,6 +295,7 @@ std::vector<StoredFile> Manifest::files() const {
     for (const Shard& s : t.shards) files.push_back(s.file);
   }
   if (!known.name.empty()) files.push_back(known);
+  if (!position_file.name.empty()) files.push_back(position_file);
   if (!program_file.name.empty()) files.push_back(program_file);
   if (!grid_file.name.empty()) files.push_back(grid_file);
   return files;
@@ -319,7 +327,9 @@ std::vector<StoredTable> stored_tables(const JobData& data) {
 }
 
 std::string to_json(const Manifest& manifest) {
-  const Json head = JsonWriter::json_of(Head{std::string(kFormat)});
+  // Earlier releases can read a saved model.
+  const uint32_t version = manifest.position_file.name.empty() ? 3 : Manifest::kVersion;
+  const Json head = JsonWriter::json_of(Head{std::string(kFormat), version});
   const Json body = JsonWriter::json_of(manifest);
   Json::Object json = *head.object();
   json.insert(json.end(), body.object()->begin(), body.object()->end());
@@ -329,7 +339,7 @@ std::string to_json(const Manifest& manifest) {
   return text + std::string(kChecksumPrefix) + std::to_string(sum) + std::string(kManifestEnd);
 }
 
-Manifest parse_manifest(std::string_view text, const std::string& path, bool part) {
+Manifest parse_manifest(std::string_view text, const std::string& path) {
   const std::string about = path + " is not a valid manifest";
   const bool checksum_matches = has_right_checksum(text);
   if (!checksum_matches && text.find(kChecksumPrefix) != text.npos)
@@ -350,7 +360,7 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   if (head.version <= kVersionOfRelease01 && json.find("run")) refuse_old_checkpoint(path);
   Manifest manifest;
   fields(f, manifest);
-  check(manifest, part, f);
+  check(manifest, f);
   if (head.version <= kVersionOfRelease01) refuse_old_setting_names(manifest, path);
   return manifest;
 }

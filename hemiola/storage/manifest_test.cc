@@ -44,7 +44,7 @@ Manifest example_checkpoint() {
   for (uint32_t pass = 0; pass < 4; ++pass) {
     m.progress_log->close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
   }
-  m.progress_log->set_position(std::string("\0\xff\"", 3));
+  m.position_of_version_3 = std::string("\0\xff\"", 3);
   m.progress_log->add(4, {7, {0.25, 100}});
   m.clock = 1234;
   m.nodes = 2;
@@ -76,7 +76,7 @@ TEST(Manifest, Manifests_of_models_and_checkpoints_survive_a_round_trip) {
     EXPECT_EQ(read.epoch(), m.epoch());
     EXPECT_EQ(read.progress_log->pass(), m.progress_log->pass());
     EXPECT_EQ(read.progress_log->done(), m.progress_log->done());
-    EXPECT_EQ(read.progress_log->position(), m.progress_log->position());
+    EXPECT_EQ(read.position_of_version_3, m.position_of_version_3);
     EXPECT_EQ(read.progress_log->last_pass_ended(), m.progress_log->last_pass_ended());
   }
   const Manifest read = parse_manifest(to_json(example_checkpoint()), "m.json");
@@ -113,12 +113,11 @@ TEST(Manifest, A_checkpoint_of_averaged_models_lists_one_replica_per_node_instea
   EXPECT_EQ(parse_manifest(to_json(m), "m.json").replicas, m.replicas);
 }
 
-TEST(Manifest, The_partial_manifest_of_one_node_may_lack_rows) {
+TEST(Manifest, The_shards_must_have_all_rows) {
   Manifest m = example_checkpoint();
   m.tables[0].shards.pop_back();
   EXPECT_EQ(refusal(to_json(m)),
             kManifestError + "table `entities` has 5 rows, but its shards have 3");
-  EXPECT_EQ(parse_manifest(to_json(m), "m.json", true).tables, m.tables);
 }
 
 TEST(Manifest, A_metric_that_is_NaN_is_read_back_as_NaN) {
@@ -144,8 +143,8 @@ TEST(Manifest, Each_kind_of_invalid_manifest_has_its_own_error_message) {
   EXPECT_EQ(error_after_replacing("\"hemiola model\"", "\"hemiola checkpoint\""),
             "m.json was written by an earlier version: finish the run with the version of Hemiola "
             "that started it, or start without --resume");
-  EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 4"),
-            "m.json has format version 4; this program reads versions up to 3");
+  EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 5"),
+            "m.json has format version 5; this program reads versions up to 4");
   EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 2"),
             kManifestError + "its checksum is missing");
   EXPECT_EQ(error_after_replacing("\"job\"", "\"jobs\""), kManifestError + "`job` is missing");

@@ -14,6 +14,7 @@
 
 #include "hemiola/storage/model_saver.h"
 #include "hemiola/table/store/partitioning.h"
+#include "hemiola/transfer/nodes_for_test.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/temp_folder.h"
 #include "hemiola/unstable/storage/model_reader.h"
@@ -125,34 +126,31 @@ inline JobData test_data(const std::vector<TestTable>& tables) {
   return data;
 }
 
-// Takes ModelSaver's steps for one node after the other. `sums` receives the last step's sums.
-inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
-                       std::vector<double>& sums) {
-  for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
-    std::vector<double> next(nodes[0]->length());
-    for (const auto& node : nodes) {
-      const auto part = node->step(s, sums);
-      for (size_t i = 0; i < next.size(); ++i) next[i] += part[i];
-    }
-    sums = next;
-  }
+inline std::vector<ShardContent> shards_of(const TableSet& tables) {
+  std::vector<ShardContent> shards;
+  for (TableId t{0}; t.value < tables.size(); ++t.value) shards.emplace_back(tables, t);
+  return shards;
 }
 
-// `known` is the content of the model's known.txt.
+// `known` is the content of the model's known.txt. With `other_disks`, all nodes but the first
+// write into sub-folders of that.
 inline void save_model(const std::string& folder, const Manifest& base_manifest,
                        const std::vector<TestTable>& tables, uint32_t nodes = 1,
-                       const std::string& known = {}) {
-  std::vector<std::unique_ptr<TableSet>> sets;
-  std::vector<std::unique_ptr<ModelSaver>> savers;
-  for (uint32_t n = 0; n < nodes; ++n) {
-    sets.push_back(test_tables(tables, n, nodes));
-    savers.push_back(std::make_unique<ModelSaver>(folder, base_manifest, test_data(tables),
-                                                  *sets.back(),
-                                                  [known](const auto& write) { write(known); }));
-  }
-  std::vector<double> sums;
-  take_steps(savers, sums);
-  for (const auto& saver : savers) saver->finish(sums);
+                       const std::string& known = {}, const std::string& other_disks = {}) {
+  test::TransferNodes job(nodes);
+  job.run([&](uint32_t rank, WorkerPort& port) {
+    const bool is_elsewhere = rank > 0 && !other_disks.empty();
+    ModelSaver saver(is_elsewhere ? other_disks + "/" + std::to_string(rank) : folder,
+                     base_manifest, test_data(tables), /*seed=*/nodes, rank,
+                     [&](const auto& write) { write(known); });
+    if (rank == 0) saver.fence();
+    job.barrier(port);
+    saver.write(shards_of(*test_tables(tables, rank, nodes)), 0, port);
+    job.barrier(port);
+    if (rank == 0) saver.publish(job.membership.members, port);
+    job.barrier(port);
+    saver.remove_drafts();
+  });
 }
 
 // Version 1 of the format has no checksum, so tests may edit the text.

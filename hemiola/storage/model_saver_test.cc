@@ -23,7 +23,9 @@ TEST(ModelSaver, The_shards_of_any_number_of_nodes_are_read_as_one_model) {
   for (const uint32_t nodes : {1U, 2U, 3U, 8U}) {
     const test::TempFolder folder;
     const auto tables = example_model();
-    save_model(folder.path("model"), example_manifest(), tables, nodes);
+    const std::string other_disks = nodes % 2 == 0 ? folder.path("others") : "";
+    save_model(folder.path("model"), example_manifest(), tables, nodes, "", other_disks);
+    EXPECT_TRUE(names_in(folder.path("others")).empty());
     const ModelReader model(folder.path(""));
     EXPECT_EQ(model.manifest().model, "word2vec");
     EXPECT_EQ(model.manifest().settings, example_manifest().settings);
@@ -31,7 +33,7 @@ TEST(ModelSaver, The_shards_of_any_number_of_nodes_are_read_as_one_model) {
     ASSERT_EQ(model.manifest().tables.size(), 2U);
     for (const TestTable& t : tables) {
       const StoredTable& stored = model.table(t.name);
-      EXPECT_EQ(stored.shards.size(), nodes);
+      EXPECT_EQ(stored.shards.size(), std::min(nodes, 7U));  // the others have no rows
       const Matrix values = model.values(stored);
       ASSERT_EQ(values.rows, t.rows.size());
       for (uint32_t r = 0; r < values.rows; ++r) {
@@ -93,66 +95,56 @@ TEST(ModelSaver, An_invalid_manifest_is_replaced_too) {
   EXPECT_EQ(ModelReader(folder.path("")).manifest().tables.size(), 2U);
 }
 
-TEST(ModelSaver, A_node_that_was_frozen_while_saving_does_not_damage_a_newer_model) {
-  for (uint32_t frozen_at = 0; frozen_at < ModelSaver::kSteps; ++frozen_at) {
+TEST(ModelSaver, A_leader_that_was_frozen_while_saving_does_not_damage_a_newer_model) {
+  for (const bool has_written : {false, true}) {
     const test::TempFolder folder;
     const auto tables = example_model();
     const auto set = test_tables(tables, 0, 1);
-    ModelSaver frozen_saver(folder.path("model"), example_manifest(), test_data(tables), *set);
-    frozen_saver.fence();
-    std::vector<double> sums;
-    for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
-      sums = frozen_saver.step(s, sums);
-      if (s != frozen_at) continue;
-      ModelSaver(folder.path("model"), example_manifest(), test_data(tables), *set).fence();
-      save_model(folder.path("model"), example_manifest(), example_model(9), 2);
-    }
-    EXPECT_THROW(frozen_saver.finish(sums), Error);
+    test::TransferNodes job(1);
+    ModelSaver frozen(folder.path("model"), example_manifest(), test_data(tables), 1, 0);
+    const auto write = [&] {
+      job.run([&](auto, auto& port) { frozen.write(shards_of(*set), 0, port); });
+    };
+    frozen.fence();
+    if (has_written) write();
+    save_model(folder.path("model"), example_manifest(), example_model(9), 2);
+    if (!has_written) write();
+    test::TransferNodes(1).run([&](auto, WorkerPort& port) {
+      EXPECT_THROW(frozen.publish(job.membership.members, port), Error);
+    });
     const ModelReader model(folder.path(""));
     EXPECT_EQ(model.values(model.table("words")).rows, 9U);
   }
 }
 
-// The other nodes learn of the failure, the old model stays, and no files are left over.
-TEST(ModelSaver, When_one_node_fails_the_old_model_stays_as_it_was) {
-  const test::TempFolder folder;
-  save_model(folder.path("model"), example_manifest(), {{"words", {{4, 5}}, {}}}, 1);
-  const auto before = files_in(folder.path("model"));
-  folder.write("file", "no folder");
-  const auto tables = example_model();
-  const auto set0 = test_tables(tables, 0, 2), set1 = test_tables(tables, 1, 2);
-  std::vector<std::unique_ptr<ModelSaver>> nodes;
-  nodes.push_back(std::make_unique<ModelSaver>(folder.path("model"), example_manifest(),
-                                               test_data(tables), *set0));
-  nodes.push_back(std::make_unique<ModelSaver>(folder.path("file/x"), example_manifest(),
-                                               test_data(tables), *set1));
-  std::vector<double> sums;
-  take_steps(nodes, sums);
-  nodes[0]->finish(sums);
-  EXPECT_EQ(nodes[0]->bytes(), 0U);
-  EXPECT_EQ(test::error_of([&] { nodes[1]->finish(sums); }),
-            "the model was not saved: cannot make the folder " + folder.path("file/x") +
-                ": Not a directory");
-  EXPECT_EQ(files_in(folder.path("model")), before);
-  const ModelReader old(folder.path(""));
-  EXPECT_EQ(old.values(old.table("words")).row(0)[1], 5);
-}
-
-TEST(ModelSaver, A_model_is_not_published_if_a_shard_of_any_table_has_not_arrived) {
-  const auto tables = example_model();
-  for (const TestTable& table : tables) {
-    const test::TempFolder folder;
-    const auto set0 = test_tables(tables, 0, 2), set1 = test_tables(tables, 1, 2);
-    std::vector<std::unique_ptr<ModelSaver>> nodes;
-    for (const TableSet* set : {set0.get(), set1.get()}) {
-      nodes.push_back(std::make_unique<ModelSaver>(folder.path("model"), example_manifest(),
-                                                   test_data(tables), *set));
-    }
-    std::vector<double> sums;
-    take_steps(nodes, sums);
-    ASSERT_TRUE(fs::remove(folder.path("model/" + table.name + ".1.safetensors")));
-    EXPECT_THROW(nodes[0]->finish(sums), Error) << table.name;
-    EXPECT_FALSE(folder.has("model/manifest.json")) << table.name;
+// A node has lost its file, or offers one that is not its own.
+TEST(ModelSaver, Without_the_right_shards_of_all_nodes_the_old_model_stays_as_it_was) {
+  for (const char* forged : {"", "report.html", "manifest.json", "words.0.safetensors"}) {
+    const test::TempFolder folder, other_disk;
+    save_model(folder.path("model"), example_manifest(), {{"words", {{4, 5}}, {}}}, 1);
+    const auto before = files_in(folder.path("model"));
+    const auto tables = example_model();
+    test::TransferNodes job(2);
+    job.run([&](uint32_t rank, WorkerPort& port) {
+      ModelSaver saver((rank == 0 ? folder : other_disk).path("model"), example_manifest(),
+                       test_data(tables), 1, rank);
+      saver.fence();
+      saver.write(shards_of(*test_tables(tables, rank, 2)), 0, port);
+      if (rank == 1) saver.remove_drafts();
+      if (rank == 1 && *forged) {
+        transfer::hold(port, "model",
+                       {mix(1, 1), "", {Part::in_memory(forged, {Bytes::copy_of("evil")})}});
+      }
+      job.barrier(port);
+      if (rank == 1) return;
+      const std::string error =
+          test::error_of([&] { saver.publish(job.membership.members, port); });
+      EXPECT_NE(error.find(*forged ? "is no shard" : "cannot read"), error.npos) << error;
+      saver.remove_drafts();
+    });
+    EXPECT_EQ(files_in(folder.path("model")), before);
+    const ModelReader old(folder.path(""));
+    EXPECT_EQ(old.values(old.table("words")).row(0)[1], 5);
   }
 }
 

@@ -15,9 +15,10 @@ namespace {
 
 constexpr size_t kNamesChunkBytes = 1 << 16;
 
-// Passes the text of the names file to `sink` in chunks, and returns the file's manifest entry.
-template <class NamesSink>
-StoredFile feed_names(const JobTable& table, const NamesSink& sink) {
+}  // namespace
+
+StoredFile feed_names(const JobTable& table,
+                      const std::function<void(std::span<const std::byte>)>& sink) {
   if (!table.names) return {};
   StoredFile file{names_file_name(table.spec.name)};
   std::string chunk;
@@ -33,33 +34,21 @@ StoredFile feed_names(const JobTable& table, const NamesSink& sink) {
     if (chunk.size() < kNamesChunkBytes && row + 1 < table.spec.rows) continue;
     file.bytes += chunk.size();
     file.crc32 = crc32(std::as_bytes(std::span(chunk)), file.crc32);
-    sink(chunk);
+    sink(std::as_bytes(std::span(chunk)));
     chunk.clear();
   }
   return file;
 }
 
-}  // namespace
-
 std::string name_of_unnamed_row(uint32_t row) { return fmt::format("#{}", row); }
 
-StoredFile write_names(const std::string& folder, const JobTable& table, const FileStore& store,
-                       Drafts* drafts) {
+StoredFile write_names(const std::string& folder, const JobTable& table) {
   if (!table.names) return {};
-  auto file = std::make_unique<Publisher>(folder + "/" + names_file_name(table.spec.name), store);
+  Publisher file(folder + "/" + names_file_name(table.spec.name));
   const StoredFile written =
-      feed_names(table, [&](const std::string& text) { file->write(text.data(), text.size()); });
-  if (drafts) {
-    file->sync();
-    drafts->push_back(std::move(file));
-  } else {
-    file->commit();
-  }
+      feed_names(table, [&](auto bytes) { file.write(bytes.data(), bytes.size()); });
+  file.commit();
   return written;
-}
-
-StoredFile names_file_of(const JobTable& table) {
-  return feed_names(table, [](const std::string&) {});
 }
 
 Dictionary read_names(const std::string& folder, const StoredTable& table) {

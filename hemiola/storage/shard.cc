@@ -3,15 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 
 #include "hemiola/core/random.h"
 #include "hemiola/table/store/partitioning.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/number_text.h"
-#include "hemiola/unstable/io/publish.h"
-#include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {
@@ -126,11 +123,6 @@ void ShardContent::add_sparse_parts() {
   });
 }
 
-bool ShardContent::is_frozen() const {
-  const auto has_copy = [](const PartitionView& view) { return view.frozen_copy != nullptr; };
-  return partitions_ && std::ranges::all_of(*partitions_, has_copy);
-}
-
 ShardContent::ShardContent(const ReplicaSet& replicas,
                            const std::function<void(StateFields&)>& keep, bool replicas_are_equal) {
   const ReplicaLayout& layout = replicas.layout();
@@ -195,16 +187,17 @@ double ShardContent::key_sum_of_all(uint32_t rows) {
   return sum;
 }
 
-void ShardContent::detach() {
-  auto copy = std::make_shared<std::vector<std::byte>>();
-  copy->reserve(bytes());
-  feed([&](std::span<const std::byte> b) { copy->insert(copy->end(), b.begin(), b.end()); });
-  feeds_ = {[copy](const Sink& sink) { sink(*copy); }};
-  partitions_.reset();
-}
-
-void ShardContent::feed(const Sink& sink) const {
-  for (const Feed& feed : feeds_) feed(sink);
+Part ShardContent::as_part(std::string name) const {
+  const auto has_copy = [](const PartitionView& view) { return view.frozen_copy != nullptr; };
+  const std::string header = safetensors_header(tensors_, metadata_);
+  const auto feed_all = [header, feeds = feeds_](const Sink& sink) {
+    sink(std::as_bytes(std::span(header)));
+    for (const Feed& feed : feeds) feed(sink);
+  };
+  return {.name = std::move(name),
+          .size = header.size() + bytes(),
+          .feed = feed_all,
+          .is_frozen = partitions_ && std::ranges::all_of(*partitions_, has_copy)};
 }
 
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
@@ -232,44 +225,15 @@ std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, 
   return std::nullopt;
 }
 
-void ShardFile::send(const std::shared_ptr<ShardFile>& file, const ShardContent& content,
-                     Background& background) {
-  background.post([file, tensors = content.tensors(), metadata = content.metadata()](const auto&) {
-    file->open(tensors, metadata);
-  });
-  if (content.is_frozen()) {
-    return background.post([file, content](const auto&) {
-      content.feed([&](std::span<const std::byte> bytes) { file->write(bytes); });
-    });
+std::vector<Part> parts_of_tables(const std::vector<ShardContent>& shards, uint32_t rank,
+                                  uint32_t epoch) {
+  std::vector<Part> parts;
+  if (rank > 0 && std::ranges::none_of(shards, &ShardContent::rows)) return parts;
+  for (const ShardContent& shard : shards) {
+    const std::string name = epoch > 0 ? fmt::format("{}-{}", shard.table(), epoch) : shard.table();
+    parts.push_back(shard.as_part(shard_name(name, rank)));
   }
-  background.stream([&](const Sink& sink) { content.feed(sink); },
-                    [file](const Background::Buffer& full) { file->write(full); });
-}
-
-void ShardFile::open(const std::vector<TensorInfo>& tensors, const TextPairs& metadata) {
-  try {
-    make_folders(folder_of(path_), store_);
-    writer_ = std::make_unique<SafetensorsWriter>(path_, tensors, metadata, store_);
-  } catch (const Error& error) {
-    failure_ = error;
-  }
-}
-
-void ShardFile::write(std::span<const std::byte> bytes) {
-  if (failure_) return;
-  try {
-    writer_->write(bytes);
-  } catch (const Error& error) {
-    failure_ = error;
-    writer_.reset();
-  }
-}
-
-StoredFile ShardFile::finish() {
-  if (failure_) throw *failure_;
-  const std::unique_ptr<SafetensorsWriter> writer = std::move(writer_);
-  writer->commit();
-  return {std::filesystem::path(path_).filename(), writer->bytes(), writer->crc32()};
+  return parts;
 }
 
 }  // namespace hemiola

@@ -13,20 +13,17 @@
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/core/state_fields.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/storage/background.h"
 #include "hemiola/table/table_set.h"
+#include "hemiola/transfer/snapshot.h"
 #include "hemiola/unstable/io/safetensors.h"
 #include "hemiola/unstable/storage/manifest.h"
 
 namespace hemiola {
 
-using Sink = Background::Sink;
-
 // It excludes the optimiser's state, and is an integer that a double represents exactly.
 double hash_of_values(float* replica, const ReplicaLayout& layout);
 
-// The tensors of a file. REQUIRES: no worker trains between the call of the constructor and the
-// return of feed() or detach().
+// The tensors of a file. They borrow the rows, unless all have a PartitionView::frozen_copy.
 class ShardContent {
  public:
   // One partition follows the other, so that loading one reads a single range of each tensor:
@@ -52,24 +49,15 @@ class ShardContent {
   ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
                bool replicas_are_equal);
 
-  // Copies all data, so that workers may continue training before feed() is called.
-  void detach();
-  // Whether they may do so anyway, because all partitions have a PartitionView::frozen_copy.
-  bool is_frozen() const;
-
-  const std::vector<TensorInfo>& tensors() const { return tensors_; }
-  const TextPairs& metadata() const { return metadata_; }
-
+  Part as_part(std::string name) const;
   uint64_t bytes() const;
+  const std::string& table() const { return metadata_.at("table"); }
 
   // If the nodes' key_sum() add up to key_sum_of_all(), almost certainly each row of a dense table
-  // is on exactly one node. The sums are exact integers. Do not call key_sum() after detach().
+  // is on exactly one node. The sums are exact integers.
   uint32_t rows() const { return rows_; }
   double key_sum() const;
   static double key_sum_of_all(uint32_t rows);
-
-  // Passes the bytes of all tensors to `sink`.
-  void feed(const Sink& sink) const;
 
  private:
   using Feed = std::function<void(const Sink&)>;
@@ -84,8 +72,7 @@ class ShardContent {
   std::vector<Feed> feeds_;  // called in order, they produce the bytes of all tensors
   TextPairs metadata_;
   uint32_t rows_ = 0;
-  std::shared_ptr<const std::vector<PartitionView>>
-      partitions_;  // null for replicas or if detached
+  std::shared_ptr<const std::vector<PartitionView>> partitions_;  // null for replicas
 };
 
 // tables_at_rest() is a collective that waits until no rotating partition is in transit. It returns
@@ -94,27 +81,9 @@ using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);
 
-// Writes a shard in the background.
-class ShardFile {
- public:
-  ShardFile(std::string path, const FileStore& store) : path_(std::move(path)), store_(store) {}
-
-  // Returns once the content has been copied into buffers, or at once if it is frozen.
-  static void send(const std::shared_ptr<ShardFile>& file, const ShardContent& content,
-                   Background& background);
-
-  // Run it on the background thread after send(). It syncs the file and renames it to `path`, or
-  // throws the first Error that has occurred.
-  StoredFile finish();
-
- private:
-  void open(const std::vector<TensorInfo>& tensors, const TextPairs& metadata);
-  void write(std::span<const std::byte> bytes);
-
-  const std::string path_;
-  const FileStore& store_;
-  std::unique_ptr<SafetensorsWriter> writer_;
-  std::optional<Error> failure_;  // its error code tells a full disk from other failures
-};
+// One part for each table. A node without rows has none, and so needs no disk, unless it leads.
+// Unless `epoch` is 0, it is in the names.
+std::vector<Part> parts_of_tables(const std::vector<ShardContent>& shards, uint32_t rank,
+                                  uint32_t epoch = 0);
 
 }  // namespace hemiola

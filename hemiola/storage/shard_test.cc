@@ -18,7 +18,6 @@ TEST(ShardContent, The_nodes_together_have_each_row_once) {
     const ShardContent content(*set, TableId{0});
     rows += content.rows();
     sum += content.key_sum();
-    EXPECT_EQ(content.tensors().size(), 2U);  // keys and values, but no optimiser state
   }
   EXPECT_EQ(rows, 10U);
   EXPECT_EQ(sum, ShardContent::key_sum_of_all(10));
@@ -35,15 +34,14 @@ TEST(ShardContent, A_second_rotated_table_is_saved_with_its_own_name_and_rows) {
   EXPECT_EQ(ShardContent(set, TableId{0}).rows(), 9U);
 
   const ShardContent content(set, TableId{1});
-  EXPECT_EQ(content.metadata(), (TextPairs{{"table", "second"}}));
+  EXPECT_EQ(content.table(), "second");
   EXPECT_EQ(content.key_sum(), ShardContent::key_sum_of_all(5));
   std::vector<std::byte> bytes;
-  content.feed([&](std::span<const std::byte> more) {
+  content.as_part("part").feed([&](std::span<const std::byte> more) {
     bytes.insert(bytes.end(), more.begin(), more.end());
   });
   std::vector<float> values(5 * 3);
-  ASSERT_EQ(bytes.size(), 5 * sizeof(uint32_t) + values.size() * sizeof(float));
-  std::memcpy(values.data(), &bytes[5 * sizeof(uint32_t)], values.size() * sizeof(float));
+  std::memcpy(values.data(), &*(bytes.end() - 5 * 3 * sizeof(float)), 5 * 3 * sizeof(float));
   EXPECT_EQ(values, std::vector<float>(5 * 3, 7));
 }
 

@@ -7,11 +7,11 @@
 #include <map>
 
 #include "hemiola/cluster/work/progress_log.h"
+#include "hemiola/storage/checkpoint.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/safetensors.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
-#include "hemiola/unstable/storage/names_file.h"
 
 namespace hemiola {
 namespace {
@@ -82,21 +82,20 @@ ShardContent newest_copies(const std::deque<SafetensorsFile>& files, size_t tabl
   return ShardContent(spec, std::move(views));
 }
 
-Shard write_merged_shard(const std::string& folder, const std::string& table,
-                         const ShardContent& content, const std::deque<SafetensorsFile>& sources) {
+Part merged_shard(const ShardContent& content, const std::deque<SafetensorsFile>& sources) {
   // The pages of the sources are released after about 16 MB of rows. This counts calls (one for
   // each row) and not written bytes, because reading the keys of a sparse table touches whole rows.
   const size_t calls_per_release = 1 + (size_t{16} << 20) * content.rows() / (1 + content.bytes());
-  const std::string name = shard_name(table, 0);
-  SafetensorsWriter file(folder + "/" + name, content.tensors(), content.metadata());
-  size_t calls = 0;
-  content.feed([&](std::span<const std::byte> bytes) {
-    file.write(bytes);
-    if (++calls % calls_per_release != 0) return;
-    for (const SafetensorsFile& source : sources) source.release_pages();
-  });
-  file.commit();
-  return {{name, file.bytes(), file.crc32()}, content.rows()};
+  Part part = content.as_part(shard_name(content.table(), 0));
+  part.feed = [=, &sources, feed = part.feed](const Sink& sink) {
+    size_t calls = 0;
+    feed([&](std::span<const std::byte> bytes) {
+      sink(bytes);
+      if (++calls % calls_per_release != 0) return;
+      for (const SafetensorsFile& source : sources) source.release_pages();
+    });
+  };
+  return part;
 }
 
 }  // namespace
@@ -147,11 +146,13 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
 }
 
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
-                                Manifest manifest, const JobData& data) {
+                                Manifest manifest, Bytes position, const JobData& data) {
   const std::deque<SafetensorsFile> survivor_files(files.begin(), files.end());
-  std::vector<ShardContent> contents;
+  Snapshot snapshot{.parts = parts_with_names(data)};
+  snapshot.parts.push_back(Part::in_memory(kPositionPart, {std::move(position)}));
   for (size_t t = 0; t < data.tables.size(); ++t) {
-    contents.push_back(newest_copies(survivor_files, t, data.tables[t].spec));
+    snapshot.parts.push_back(
+        merged_shard(newest_copies(survivor_files, t, data.tables[t].spec), survivor_files));
   }
   const auto newest = newest_good(folder, [](const std::string&) {});
   if (newest && newest->manifest.data == manifest.data &&
@@ -160,28 +161,7 @@ std::string merge_survivor_rows(const std::string& folder, const std::vector<std
                 newest->path);
   }
   manifest.averages = false;
-  return publish_checkpoint(folder, manifest, [&](const std::string& path) {
-    for (size_t t = 0; t < data.tables.size(); ++t) {
-      StoredTable& table = manifest.tables[t];
-      table.shards = {write_merged_shard(path, table.name, contents[t], survivor_files)};
-      table.names = write_names(path, data.tables[t]);
-    }
-  });
-}
-
-std::string publish_checkpoint(const std::string& folder, Manifest& manifest,
-                               const std::function<void(const std::string&)>& write_files) {
-  manifest.sequence = next_sequence(folder);
-  const std::string path = folder + "/" + checkpoint_name(manifest.sequence);
-  if (const int error = disk().make_folder(path); error != 0) {
-    throw DiskError("cannot make the folder " + path + ": " + error_text(error), error);
-  }
-  write_files(path);
-  if (const int error = disk().sync_folder(folder); error != 0) {
-    throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
-  }
-  publish_file(path + "/" + std::string(kManifestFile), to_json(manifest));
-  return path;
+  return write_checkpoint_alone(folder, std::move(manifest), snapshot);
 }
 
 }  // namespace hemiola

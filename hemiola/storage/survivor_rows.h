@@ -32,11 +32,6 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
 // It fills in the manifest's files and number. Throws Error if a partition is missing, or if the
 // folder has a checkpoint from later in training.
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
-                                Manifest manifest, const JobData& data);
-
-// Adds a checkpoint that one process writes, and returns its path. `write_files` gets that path,
-// and lists its files in `manifest`.
-std::string publish_checkpoint(const std::string& folder, Manifest& manifest,
-                               const std::function<void(const std::string&)>& write_files);
+                                Manifest manifest, Bytes position, const JobData& data);
 
 }  // namespace hemiola

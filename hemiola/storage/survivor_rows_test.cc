@@ -30,7 +30,7 @@ struct MergeSurvivorRows : testing::Test {
                           false);
     }
   }
-  std::string run() { return merge_survivor_rows(folder.path(""), files, manifest, data); }
+  std::string run() { return merge_survivor_rows(folder.path(""), files, manifest, {}, data); }
 
   const test::TempFolder folder;
   JobData data{{{{"t", 3, 2, 1, {}}, {}, {}}}};

@@ -1,84 +1,82 @@
-// The messages and calls of the FileStateMachine. A client thread posts AskFile, and a server
-// thread alternates between NextFileRequest and AnswerFile.
+// The blocking calls to transfer::StateMachine, from workers and background work. Those of a worker
+// end with its generation, but what they have begun goes on. Fields marked "out" are results.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/state_machine.h"
+#include "hemiola/transfer/snapshot.h"
 
-namespace hemiola {
+namespace hemiola::transfer {
 
-// A request is resent after a connection breaks, so it must be idempotent.
-struct FileRequest {
-  enum class Kind : uint8_t {
-    read,    // up to `size` bytes from `offset` on
-    create,  // start a new file
-    write,   // append `bytes`; `offset` is the size so far
-    commit,  // the file is complete, so make it visible under its name
-    // This is never sent. It tells the server thread to discard a former member's uncommitted
-    // files.
-    client_left
-  };
-  Kind kind{};
+// As a holder: the leader, or any connected node if this one leads or knows of no leader.
+inline constexpr NodeId kCurrentLeader{UINT32_MAX};
+
+struct Wanted {
   std::string name;
-  uint64_t offset = 0;
-  uint32_t size = 0;
-  Bytes bytes;
-
-  // `id` is the number by which the client matches an answer to its request.
-  Bytes encode(uint64_t id) const;
-  static std::optional<FileRequest> decode(const Bytes& body, uint64_t& id);
+  uint64_t id = 0;  // 0: whichever has that name
+  // The first to answer is taken. The fetch fails when all have refused or left the job.
+  std::vector<NodeId> holders = {};
+  // Nodes that fetch the same snapshot, and pass it on if they are nearer than a holder. An address
+  // is needed only before the first membership.
+  std::vector<Member> relays = {};
+  // A holder without the snapshot refuses only from this generation on, unless background work
+  // has promised it.
+  uint32_t waits_before = 0;
 };
 
-struct FileAnswer {
-  // As `file_size`: the file does not exist yet, and the request should be repeated later.
-  static constexpr uint64_t kNotReady = UINT64_MAX;
+enum class Op : uint8_t { hold, fetch, start_in_background, send };
 
-  std::string error;       // empty on success
-  uint64_t file_size = 0;  // of the file that is read
-  Bytes bytes;
-  bool is_disk_full = false;  // the cause of `error` is a full disk on the serving node
-
-  Bytes encode(uint64_t id) const;
-  static std::optional<FileAnswer> decode(const Bytes& body, uint64_t& id);
-};
-
-struct FileCall : Call {
-  enum class Op : uint8_t { ask, next, answer };
-  explicit FileCall(Op o) : Call(StateMachineId::files), op(o) {}
+struct TransferCall : Call {
+  explicit TransferCall(Op o) : Call(StateMachineId::transfer), op(o) {}
   Op op;
 };
 
-// The leader at the time, or any connected node if the sender is the leader or knows of none.
-inline constexpr NodeId kCurrentLeader{UINT32_MAX};
-
-// Sends a request and waits for the answer. The call fails if the other node fails or leaves the
-// job first, except that a request to kCurrentLeader is then sent to another node, if there is one.
-struct AskFile : FileCall {
-  AskFile() : FileCall(Op::ask) {}
-  NodeId to;
-  // If false, the call also fails when the connection breaks. During a membership change, a call
-  // fails after five seconds without an answer, unless it is a `read` and this is true.
-  bool waits_for_reconnect = true;
-  FileRequest request;
-  FileAnswer answer;  // result
+// Serves `snapshot` in place of any other with that name, or else drops that and its download. One
+// with borrowed bytes is dropped when the workers stop.
+struct Hold : TransferCall {
+  explicit Hold(std::string its_name, std::optional<Snapshot> held = {})
+      : TransferCall(Op::hold), name(std::move(its_name)), snapshot(std::move(held)) {}
+  std::string name;
+  std::optional<Snapshot> snapshot;
+  bool is_being_fetched = false;  // its files grow as Fetch::offset says
 };
 
-// Waits for a request from any node. All but `client_left` must be answered with AnswerFile.
-struct NextFileRequest : FileCall {
-  NextFileRequest() : FileCall(Op::next) {}
-  NodeId from;  // this and the following fields are results
-  uint64_t id = 0;
-  FileRequest request;
+// Continues the node's download of that name if it has the same id, and otherwise replaces it.
+// Fails with ErrorCode::unavailable.
+struct Fetch : TransferCall {
+  enum class Into : uint8_t {
+    listing,
+    memory,  // the node then holds the snapshot too, unless it has done so already
+    chunks,  // the call returns the next few, and is repeated
+  };
+
+  Fetch(Wanted what, Into how) : TransferCall(Op::fetch), wanted(std::move(what)), into(how) {}
+  Wanted wanted;
+  Into into;
+  uint64_t offset = 0;  // of the first chunk; the caller has stored all before it
+
+  Snapshot snapshot;          // out, unless chunks are wanted
+  std::vector<Bytes> chunks;  // out
 };
 
-struct AnswerFile : FileCall {
-  AnswerFile() : FileCall(Op::answer) {}
-  NodeId to;
-  uint64_t id = 0;  // of the request
-  FileAnswer answer;
+// Returns at once. REQUIRES: the work holds a snapshot with the name `promises` before it ends.
+struct StartInBackground : TransferCall {
+  StartInBackground(BackgroundWork its_work, std::string name)
+      : TransferCall(Op::start_in_background),
+        work(std::move(its_work)),
+        promises(std::move(name)) {}
+  BackgroundWork work;
+  std::string promises;
 };
 
-}  // namespace hemiola
+// For the state machine's own background work.
+struct Send : TransferCall {
+  explicit Send(Outbox::Send what) : TransferCall(Op::send), message(std::move(what)) {}
+  Outbox::Send message;
+  bool ends_reading = false;
+};
+
+}  // namespace hemiola::transfer

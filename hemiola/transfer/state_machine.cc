@@ -3,132 +3,217 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <string>
 
-namespace hemiola {
+#include "hemiola/core/random.h"
+#include "hemiola/core/worker_port.h"
+
+namespace hemiola::transfer {
 namespace {
 
-constexpr Duration kFileAnswerTimeout = milliseconds(5000);  // applies during a membership change
+// A download asks at most so many members, and so many relays on either side of its own id.
+constexpr ptrdiff_t kMostCandidates = 8;
 
-// Whether the request must time out during a membership change. Workers wait for the model files
-// that they send, and the change cannot complete until the workers have stopped.
-bool delays_membership_change(const AskFile& ask) {
-  return !ask.waits_for_reconnect || ask.request.kind != FileRequest::Kind::read;
+Outbox::Send refusal_of(const Request& request, NodeId to, std::string why) {
+  return {to, Kind::snapshot_listing, encode(Answer{request.download, {}, std::move(why)})};
 }
 
-std::string node_left_message(NodeId node) {
-  if (node == kCurrentLeader) return "the job has no other node";
-  return fmt::format("node {} left the job before the file transfer was complete", node.value);
+Outbox::Send range_of(const Snapshot& snapshot, const Request& request, NodeId to) try {
+  Writer body(sizeof(RangeHead) + request.size);
+  body.put(RangeHead{request.download, request.offset});
+  snapshot.read(request.offset, {body.skip(request.size), request.size});
+  return {to, Kind::snapshot_range, std::move(body).take()};
+} catch (const Error& error) {
+  return refusal_of(request, to, error.what());
+}
+
+std::vector<Member> neighbours_of(NodeId self, std::vector<Member> nodes) {
+  std::erase_if(nodes, [&](const Member& other) { return other.node == self; });
+  std::ranges::sort(nodes, {}, &Member::node);
+  const auto own = std::ranges::lower_bound(nodes, self, {}, &Member::node);
+  return {own - std::min(own - nodes.begin(), kMostCandidates),
+          own + std::min(nodes.end() - own, kMostCandidates)};
 }
 
 }  // namespace
 
-template <class Which>
-void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
-  std::erase_if(pending_, [&](const auto& at) {
-    if (!which(at)) return false;
-    out.complete(*at.second, fmt::format("node {} does not answer", at.second->to.value),
-                 ErrorCode::unavailable);
-    return true;
-  });
+StateMachine::StateMachine(NodeId self, uint64_t instance, Options options)
+    : self_(self), options_(options), last_download_(mix(instance)) {}
+
+void StateMachine::hold(const std::string& name, Snapshot snapshot, bool is_complete) {
+  const uint64_t size = snapshot.size();
+  held_[name] = {std::make_shared<Snapshot>(std::move(snapshot)), size, is_complete ? size : 0};
+  promised_.erase(name);
 }
 
-void FileStateMachine::fail_requests_outside_job(Outbox& out) {
-  std::erase_if(pending_, [&](const auto& at) {
-    const NodeId to = at.second->to;
-    if (!is_outside_job(to)) return false;
-    out.complete(*at.second, node_left_message(to), ErrorCode::unavailable);
-    return true;
-  });
+void StateMachine::locate(std::string prefix, Locator locate) {
+  located_prefix_ = std::move(prefix);
+  locator_ = std::move(locate);
 }
 
-bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
-  if (ask.request.kind == FileRequest::Kind::read || links_.contains(ask.to)) return false;
-  const bool server_is_leaving = membership_.has(ask.to) && !membership_.rank_of(ask.to);
-  return membership_changing_ || server_is_leaving;
-}
-
-void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
-  if (auto* posted = std::get_if<CallPosted>(&event)) {
-    on_call(static_cast<FileCall&>(*posted->call), now, out);
-  } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
-    on_message(arrived->envelope, out);
-  } else if (auto* up = std::get_if<PeerUp>(&event)) {
+void StateMachine::on(Event& event, Instant now, Outbox& out) {
+  if (const auto* posted = std::get_if<CallPosted>(&event)) {
+    on_call(static_cast<TransferCall&>(*posted->call), out);
+  } else if (const auto* arrived = std::get_if<MessageArrived>(&event)) {
+    on_message(arrived->envelope, now, out);
+  } else if (const auto* up = std::get_if<PeerUp>(&event)) {
     links_.insert(up->peer);
-    for (const auto& [id, ask] : pending_) {
-      if (ask->to == up->peer || ask->to == kCurrentLeader) send(id, *ask, out);
-    }
-  } else if (auto* lost = std::get_if<PeerLost>(&event)) {
+    for (auto& [name, fetching] : fetching_) fetching.download.on_link_up(up->peer, out);
+  } else if (const auto* lost = std::get_if<PeerLost>(&event)) {
     links_.erase(lost->peer);
-    fail_requests(
-        [&](const auto& at) {
-          return !at.second->waits_for_reconnect && at.second->to == lost->peer;
-        },
-        out);
-    for (const auto& [id, ask] : pending_) {
-      if (ask->to == kCurrentLeader) send(id, *ask, out);
+    std::erase_if(waiting_, [&](const Waiting& waiting) { return waiting.from == lost->peer; });
+    for (auto& [name, fetching] : fetching_) fetching.download.on_link_lost(lost->peer, out);
+  } else if (const auto* notice = std::get_if<Notice>(&event)) {
+    on_notice(*notice, out);
+  }
+  for (auto at = fetching_.begin(); at != fetching_.end();)
+    at = advance(at->first, at->second, now, out) ? fetching_.erase(at) : std::next(at);
+  answer_requests(out);
+  if (!owes_ready_ || fetching_.contains(needed_)) return;
+  owes_ready_ = false;
+  needed_.clear();
+  out.notify(StateReady{StateMachineId::transfer});
+}
+
+void StateMachine::on_call(TransferCall& call, Outbox& out) {
+  if (call.op == Op::fetch) {
+    if (Fetching* fetching = begin_fetch(static_cast<Fetch&>(call), out)) {
+      fetching->call = &static_cast<Fetch&>(call);
+      return;
     }
-    // Drop the peer's queued requests. If it is alive, it resends them when it reconnects.
-    std::erase_if(requests_, [&](const auto& request) {
-      const bool is_from_lost_peer = request.first.first == lost->peer;
-      if (is_from_lost_peer) unanswered_.erase(request.first);
-      return is_from_lost_peer;
+  } else if (call.op == Op::hold) {
+    auto& order = static_cast<Hold&>(call);
+    held_.erase(order.name);
+    std::erase_if(fetching_, [&](const auto& entry) {
+      return entry.first == order.name && !entry.second.call;
     });
-  } else if (auto* notice = std::get_if<Notice>(&event)) {
-    if (const auto* changed = std::get_if<MembershipChanged>(notice))
-      on_membership(changed->membership, out);
-    if (const auto* joining = std::get_if<JoiningThrough>(notice)) {
-      started_ = joining->started;
-      set_leader(joining->leader, out);
-      fail_requests_outside_job(out);
-    }
-    if (std::holds_alternative<StopWorkers>(*notice)) {
-      membership_changing_ = true;
-      for (const auto& [id, ask] : pending_) {
-        if (delays_membership_change(*ask))
-          out.wake_at(StateMachineId::files, now + kFileAnswerTimeout, id);
-      }
-    }
-  } else if (auto* fired = std::get_if<TimerFired>(&event)) {
-    if (membership_changing_)
-      fail_requests([&](const auto& at) { return at.first == fired->tag; }, out);
-  }
-  fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
-  dispatch_requests(out);
-}
-
-void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
-  if (call.op == FileCall::Op::ask) {
-    auto& ask = static_cast<AskFile&>(call);
-    if (cannot_be_delivered(ask) || is_outside_job(ask.to)) {
-      return out.complete(ask, node_left_message(ask.to), ErrorCode::unavailable);
-    }
-    pending_[++last_id_] = &ask;
-    if (membership_changing_ && delays_membership_change(ask))
-      out.wake_at(StateMachineId::files, now + kFileAnswerTimeout, last_id_);
-    send(last_id_, ask, out);
-  } else if (call.op == FileCall::Op::next) {
-    servers_.push_back(static_cast<NextFileRequest*>(&call));
+    if (order.snapshot) hold(order.name, std::move(*order.snapshot), !order.is_being_fetched);
+  } else if (call.op == Op::start_in_background) {
+    auto& start = static_cast<StartInBackground&>(call);
+    promised_.insert(start.promises);
+    out.background.push_back(std::exchange(start.work, nullptr));
   } else {
-    auto& answer = static_cast<AnswerFile&>(call);
-    unanswered_.erase({answer.to, answer.id});
-    out.send(answer.to, Kind::give_file, answer.answer.encode(answer.id));
-    out.complete(call);
+    auto& send = static_cast<Send&>(call);
+    out.sends.push_back(std::move(send.message));
+    if (send.ends_reading) is_reading_ = false;
+  }
+  out.complete(call);
+}
+
+void StateMachine::on_notice(const Notice& notice, Outbox& out) {
+  if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
+    const Membership before = std::exchange(membership_, changed->membership);
+    leader_ = membership_.members[0].node;
+    owes_ready_ = false;
+    if (options_.sabotage == Sabotage::forgets_downloads)
+      std::erase_if(fetching_, [](const auto& entry) { return !entry.second.call; });
+    for (auto& [name, fetching] : fetching_) {
+      for (size_t position = 0; position < before.participants(); ++position) {
+        const Member& old = before.participant(position);
+        if (!membership_.has(old.node, old.instance))
+          fetching.download.give_up_on(old.node, old.description() + " has left the job", out);
+      }
+      fetching.download.find_source(out);  // messages that waited for a link have been dropped
+    }
+  } else if (const auto* joining = std::get_if<JoiningThrough>(&notice)) {
+    leader_ = joining->leader;
+    started_ = joining->started;
+  } else if (std::holds_alternative<Connected>(notice)) {
+    owes_ready_ = true;
+    if (needed_.empty()) return;
+    Fetch fetch({needed_}, Fetch::Into::memory);
+    for (size_t position = 0; position < membership_.participants(); ++position) {
+      const NodeId node = membership_.participant(position).node;
+      if (node != self_ && (position < kMostCandidates || membership_.leaves(node)))
+        fetch.wanted.holders.push_back(node);
+    }
+    begin_fetch(fetch, out);
+  } else if (std::holds_alternative<StopWorkers>(notice) ||
+             std::holds_alternative<JobOver>(notice)) {
+    on_workers_stopping();
   }
 }
 
-// A resent request may be answered twice, in which case on_message() drops the second answer.
-void FileStateMachine::send(uint64_t id, const AskFile& ask, Outbox& out) const {
-  const std::optional<NodeId> to = ask.to == kCurrentLeader ? preferred_peer() : ask.to;
-  if (to) out.send(*to, Kind::ask_file, ask.request.encode(id));
+void StateMachine::on_workers_stopping() {
+  std::erase_if(held_, [](const auto& entry) { return entry.second.snapshot->borrowed_bytes(); });
+  for (auto& [name, fetching] : fetching_) {
+    if (fetching.call && fetching.call->worker != kNoWorker) fetching.call = nullptr;
+  }
 }
 
-std::optional<NodeId> FileStateMachine::preferred_peer() const {
-  if (leader_ && *leader_ != self_) return leader_;
-  return links_.empty() ? std::nullopt : std::optional(*links_.begin());
+// --- fetching ----------------------------------------------------------------------------------
+
+// Returns null if the call has its result already.
+StateMachine::Fetching* StateMachine::begin_fetch(Fetch& fetch, Outbox& out) {
+  Wanted& wanted = fetch.wanted;
+  if (const Held* held = find(wanted.name, wanted.id)) {
+    if (fetch.into == Fetch::Into::memory && held->available == held->size) {
+      fetch.snapshot = *held->snapshot;
+      return nullptr;
+    }
+    if (fetch.into == Fetch::Into::chunks && held->available < held->size)
+      held_.at(wanted.name).available = std::min(fetch.offset, held->size);
+  }
+  if (options_.sabotage == Sabotage::ignores_relays) wanted.relays.clear();
+  auto found = fetching_.find(wanted.name);
+  HEMIOLA_CHECK(found == fetching_.end() || !found->second.call);
+  if (found == fetching_.end() || !found->second.download.can_continue(fetch)) {
+    fetching_.erase(wanted.name);
+    const Fetching fresh{Download(self_, ++last_download_, fetch, options_.chunk_bytes)};
+    found = fetching_.emplace(wanted.name, fresh).first;
+  } else if (fetch.into == Fetch::Into::chunks) {
+    return &found->second;
+  }
+  Download& download = found->second.download;
+  download.wanted = wanted;
+  download.wanted.relays = neighbours_of(self_, wanted.relays);
+  for (const Member& relay : download.wanted.relays) {
+    if (membership_.members.empty() && !links_.contains(relay.node))
+      out.dial(relay.node, relay.address);
+  }
+  download.find_source(out);
+  return &found->second;
 }
 
-bool FileStateMachine::is_outside_job(NodeId node) const {
+bool StateMachine::advance(const std::string& name, Fetching& fetching, Instant now, Outbox& out) {
+  auto& [download, call] = fetching;
+  review_holders(download, out);
+  const std::optional<Snapshot>& listing = download.listing();
+  if (listing && download.into() == Fetch::Into::memory) {
+    if (!held_.contains(name) || held_.at(name).snapshot->id != listing->id)
+      hold(name, *listing, false);
+    held_.at(name).available = download.received();
+  }
+  if (download.has_failed()) {
+    if (const Held* own = find(name, 0); own && own->available < own->size) held_.erase(name);
+    if (call) out.complete(*call, download.failure(), ErrorCode::unavailable);
+    return true;
+  }
+  const bool streams = download.into() == Fetch::Into::chunks;
+  if (call && streams) call->chunks = download.take_chunks();
+  download.ask_for_ranges(now, out);
+  if (!call) return download.is_complete() && !streams;
+  if (download.is_complete() && !streams) call->snapshot = *listing;
+  if (download.is_complete() || !call->chunks.empty()) out.complete(*std::exchange(call, nullptr));
+  return download.is_complete();
+}
+
+void StateMachine::review_holders(Download& download, Outbox& out) const {
+  for (const NodeId holder : std::vector(download.wanted.holders)) {
+    if (!is_outside_job(holder)) continue;
+    download.give_up_on(holder,
+                        holder == kCurrentLeader
+                            ? "the job has no other node"
+                            : fmt::format("node {} is not in the job", holder.value),
+                        out);
+  }
+  const auto unknown = std::ranges::find(download.wanted.holders, kCurrentLeader);
+  const bool follows = leader_ && *leader_ != self_;
+  if (unknown == download.wanted.holders.end() || (!follows && links_.empty())) return;
+  *unknown = follows ? *leader_ : *links_.begin();
+  download.find_source(out);
+}
+
+bool StateMachine::is_outside_job(NodeId node) const {
   if (!membership_.members.empty())
     return node == kCurrentLeader ? membership_.participants() == 1 : !membership_.has(node);
   // Until it is a member, a node has only a link to the leader, and the founder one to each node.
@@ -138,55 +223,100 @@ bool FileStateMachine::is_outside_job(NodeId node) const {
          (!started_.empty() && std::ranges::count(started_, node, &Member::node) == 0);
 }
 
-void FileStateMachine::set_leader(NodeId leader, Outbox& out) {
-  if (std::exchange(leader_, leader) == leader) return;
-  for (const auto& [id, ask] : pending_) {
-    if (ask->to == kCurrentLeader) send(id, *ask, out);
+void StateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
+  const auto download_of = [this](uint64_t number) -> Download* {
+    for (auto& [name, fetching] : fetching_) {
+      if (fetching.download.number() == number) return &fetching.download;
+    }
+    return nullptr;
+  };
+  if (message.kind == Kind::ask_snapshot) {
+    auto request = try_decode<Request>(message.body);
+    if (request) return on_request(message.from, std::move(*request), out);
+  } else if (message.kind == Kind::snapshot_listing) {
+    auto answer = try_decode<Answer>(message.body);
+    if (Download* download = answer ? download_of(answer->download) : nullptr)
+      download->on_answer(message.from, std::move(*answer), out);
+    if (answer) return;
+  } else if (Reader in(message.body); in.left() > sizeof(RangeHead)) {
+    const auto head = in.get<RangeHead>();
+    if (Download* download = download_of(head.download))
+      download->on_range(message.from, head.offset, message.body.slice(sizeof head, in.left()),
+                         now);
+    return;
   }
+  out.log(Level::warning, "dropped an unreadable message about a snapshot");
 }
 
-void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
-  uint64_t id = 0;
-  if (message.kind == Kind::ask_file) {
-    auto request = FileRequest::decode(message.body, id);
-    if (!request) return out.log(Level::warning, "dropped an unreadable request for a file");
-    clients_.insert(message.from);
-    const Id request_id{message.from, id};
-    if (unanswered_.insert(request_id).second)
-      requests_.emplace_back(request_id, std::move(*request));
-  } else if (message.kind == Kind::give_file) {
-    auto answer = FileAnswer::decode(message.body, id);
-    const auto at = answer ? pending_.find(id) : pending_.end();
-    if (at == pending_.end()) return;  // answered twice
-    at->second->answer = std::move(*answer);
-    out.complete(*at->second);
-    pending_.erase(at);
-  }
+// --- serving -----------------------------------------------------------------------------------
+
+const StateMachine::Held* StateMachine::find(const std::string& name, uint64_t id) const {
+  const auto held = held_.find(name);
+  if (held == held_.end()) return nullptr;
+  const bool takes_any = id == 0 || options_.sabotage == Sabotage::ignores_ids;
+  return takes_any || held->second.snapshot->id == id ? &held->second : nullptr;
 }
 
-void FileStateMachine::on_membership(const Membership& membership, Outbox& out) {
-  membership_ = membership;
-  membership_changing_ = false;
-  fail_requests_outside_job(out);
-  if (!membership.members.empty()) set_leader(membership.members[0].node, out);
-  std::erase_if(clients_, [&](NodeId client) {
-    if (membership.has(client) || links_.contains(client)) return false;
-    std::erase_if(unanswered_, [&](const Id& id) { return id.first == client; });
-    requests_.push_back({{client, 0}, {FileRequest::Kind::client_left, {}, 0, 0, {}}});
+void StateMachine::on_request(NodeId from, Request request, Outbox& out) {
+  if (request.size == 0 && locator_ && request.name.starts_with(located_prefix_)) {
+    return out.background.push_back([locator = locator_, from, request](WorkerPort& port) {
+      Answer answer{request.download};
+      try {
+        Hold hold(request.name, answer.listing = locator(request.name));
+        port.call(hold);
+      } catch (const Error& error) {
+        answer.refusal = error.what();
+      }
+      Send send({from, Kind::snapshot_listing, encode(answer)});
+      port.call(send);
+    });
+  }
+  // A node has one download of each name, and asks for a listing only when it needs no range.
+  std::erase_if(waiting_, [&](const Waiting& earlier) {
+    return request.size == 0 && earlier.from == from && earlier.request.name == request.name;
+  });
+  waiting_.push_back({from, std::move(request)});
+}
+
+void StateMachine::answer_requests(Outbox& out) {
+  std::vector<std::function<Outbox::Send()>> reads;
+  std::erase_if(waiting_, [&](const Waiting& waiting) {
+    const auto& [from, request] = waiting;
+    const Held* held = find(request.name, request.id);
+    const bool may_come =
+        promised_.contains(request.name) || membership_.generation.value < request.waits_before;
+    if (!held && may_come) return false;
+    if (!held || request.size > options_.chunk_bytes ||
+        (request.size > 0 && request.size > held->size - std::min(request.offset, held->size))) {
+      out.sends.push_back(refusal_of(
+          request, from, fmt::format("node {} does not hold `{}`", self_.value, request.name)));
+      return true;
+    }
+    if (held->available < std::min(request.offset + request.size, held->size)) return false;
+    if (request.size == 0) {
+      const std::string padding(request.is_race ? 1 + options_.chunk_bytes / 4 : 0, '\0');
+      out.send(from, Kind::snapshot_listing,
+               encode(Answer{request.download, *held->snapshot, {}, padding}));
+    } else if (held->snapshot->parts[0].path.empty()) {
+      out.sends.push_back(range_of(*held->snapshot, request, from));
+    } else if (is_reading_) {
+      return false;
+    } else {
+      reads.push_back([files = held->snapshot, waiting] {
+        return range_of(*files, waiting.request, waiting.from);
+      });
+    }
     return true;
+  });
+  if (reads.empty()) return;
+  is_reading_ = true;
+  out.background.push_back([reads = std::move(reads)](WorkerPort& port) {
+    for (const auto& read : reads) {
+      Send send(read());
+      send.ends_reading = &read == &reads.back();
+      port.call(send);
+    }
   });
 }
 
-void FileStateMachine::dispatch_requests(Outbox& out) {
-  while (!servers_.empty() && !requests_.empty()) {
-    NextFileRequest& next = *servers_.front();
-    next.from = requests_.front().first.first;
-    next.id = requests_.front().first.second;
-    next.request = std::move(requests_.front().second);
-    servers_.pop_front();
-    requests_.pop_front();
-    out.complete(next);
-  }
-}
-
-}  // namespace hemiola
+}  // namespace hemiola::transfer

@@ -1,60 +1,94 @@
-// Routes file requests and their answers between nodes. It never touches a file, because the event
-// loop must not wait for a disk; background threads do that (file_transfer.h). Each thread has at
-// most one request in flight, which bounds the memory.
+// Serves the snapshots that this node holds, and fetches those that it lacks (download.h). Nobody
+// pushes, and a holder keeps nothing about its readers but their unanswered requests.
+//
+// It outlives generations, so a transfer goes on for as long as its two ends stay in the job. It
+// never touches a file, because the event loop must not wait for a disk; it does that in the
+// background.
 #pragma once
 
-#include <deque>
 #include <map>
-#include <optional>
 #include <set>
-#include <utility>
 
-#include "hemiola/core/state_machine.h"
-#include "hemiola/transfer/calls.h"
+#include "hemiola/transfer/download.h"
 
-namespace hemiola {
+namespace hemiola::transfer {
 
-class FileStateMachine : public StateMachine {
+// Deliberate defects for negative controls.
+enum class Sabotage : uint8_t {
+  none,
+  ignores_ids,        // a holder answers with any snapshot of that name
+  ignores_relays,     // every node fetches from the holder itself
+  forgets_downloads,  // they begin anew in each generation
+};
+
+struct Options {
+  size_t chunk_bytes = size_t{256} << 10;
+  Sabotage sabotage = Sabotage::none;
+};
+
+class StateMachine : public hemiola::StateMachine {
  public:
-  // Request ids start after `instance`, which must differ between a node's successive processes.
-  FileStateMachine(NodeId self, uint64_t instance) : self_(self), last_id_(instance) {}
+  // `instance` must differ between a node's successive processes.
+  StateMachine(NodeId self, uint64_t instance, Options options = {});
 
   void on(Event& event, Instant now, Outbox& out) override;
 
- private:
-  using Id = std::pair<NodeId, uint64_t>;  // the requesting node and its request id
+  // These three belong to the event loop, or precede its start.
+  void hold(const std::string& name, Snapshot snapshot, bool is_complete = true);
+  // `locate` is called in the background for each listing whose name has this prefix. An Error
+  // refuses it.
+  using Locator = std::function<Snapshot(const std::string& name)>;
+  void locate(std::string prefix, Locator locate);
+  // StateReady waits until this node has that snapshot from a member, or none of them has it.
+  void fetch_before_ready(std::string name) { needed_ = std::move(name); }
 
-  void on_call(FileCall& call, Instant now, Outbox& out);
-  void on_message(const Envelope& message, Outbox& out);
-  void send(uint64_t id, const AskFile& ask, Outbox& out) const;
-  void on_membership(const Membership& membership, Outbox& out);
-  template <class Which>
-  void fail_requests(const Which& which, Outbox& out);
-  void fail_requests_outside_job(Outbox& out);
+ private:
+  struct Held {
+    std::shared_ptr<const Snapshot> snapshot;
+    uint64_t size = 0, available = 0;
+  };
+  struct Waiting {
+    NodeId from;
+    Request request;
+  };
+  struct Fetching {
+    Download download;
+    Fetch* call = nullptr;
+  };
+
+  void on_call(TransferCall& call, Outbox& out);
+  void on_message(const Envelope& message, Instant now, Outbox& out);
+  void on_request(NodeId from, Request request, Outbox& out);
+  void on_notice(const Notice& notice, Outbox& out);
+  void on_workers_stopping();
+  Fetching* begin_fetch(Fetch& fetch, Outbox& out);
+  // Returns whether the download is over.
+  bool advance(const std::string& name, Fetching& fetching, Instant now, Outbox& out);
+  void review_holders(Download& download, Outbox& out) const;
   // Whether the job is known not to have this node or, for kCurrentLeader, any node but this one.
   bool is_outside_job(NodeId node) const;
-  // If the leader has changed, this resends the pending requests to kCurrentLeader.
-  void set_leader(NodeId leader, Outbox& out);
-  // The node that kCurrentLeader stands for at present.
-  std::optional<NodeId> preferred_peer() const;
-  // Without a link to its server, an upload fails at once if the membership is changing, or if the
-  // server is leaving the job: that node exits without a further generation.
-  bool cannot_be_delivered(const AskFile& ask) const;
-  // Hands received requests to the threads that wait to serve one.
-  void dispatch_requests(Outbox& out);
+  void answer_requests(Outbox& out);
+  const Held* find(const std::string& name, uint64_t id) const;
 
   const NodeId self_;
-  uint64_t last_id_;
-  std::map<uint64_t, AskFile*> pending_;             // this node's unanswered requests
-  std::deque<std::pair<Id, FileRequest>> requests_;  // received, waiting for a server thread
-  std::set<Id> unanswered_;                          // received and not yet answered
-  std::deque<NextFileRequest*> servers_;             // threads that wait for a request
-  std::set<NodeId> clients_;                         // nodes that have asked for something
-  std::set<NodeId> links_;                           // nodes to which there is a connection
+  const Options options_;
+  uint64_t last_download_;
+
+  std::map<std::string, Held> held_;
+  std::set<std::string> promised_;
+  std::string located_prefix_;
+  Locator locator_;
+  std::vector<Waiting> waiting_;  // in the order of their arrival
+  bool is_reading_ = false;       // from files, in the background
+
+  std::map<std::string, Fetching> fetching_;
+  std::string needed_;
+  bool owes_ready_ = false;
+
+  std::set<NodeId> links_;
   std::optional<NodeId> leader_;
   std::vector<Member> started_;  // see JoiningThrough
-  Membership membership_;        // empty until it is known
-  bool membership_changing_ = false;
+  Membership membership_;        // empty until this node is a member
 };
 
-}  // namespace hemiola
+}  // namespace hemiola::transfer

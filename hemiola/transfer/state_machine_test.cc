@@ -1,175 +1,149 @@
+// The oracle of transfers: whichever links break and whichever relays fail, a node gets exactly the
+// bytes of the snapshot that it has asked for.
 #include "hemiola/transfer/state_machine.h"
 
 #include <gtest/gtest.h>
 
-namespace hemiola {
+#include "hemiola/core/error_of.h"
+#include "hemiola/transfer/nodes_for_test.h"
+#include "hemiola/unstable/io/temp_folder.h"
+
+namespace hemiola::transfer {
 namespace {
 
-constexpr NodeId kServer{0}, kOther{1}, kSelf{2};
+using test::TransferNodes;
 
-class FileStateMachineTest : public testing::Test {
- protected:
-  void on(Event event) {
-    out_.clear();
-    state_machine_.on(event, Instant{}, out_);
+Snapshot random_snapshot(uint64_t id, size_t largest_piece) {
+  Random random(id);
+  Snapshot snapshot{id, "a note"};
+  for (const char* name : {"first", "second", "third"}) {
+    std::vector<Bytes> pieces(random.below(4));
+    for (Bytes& piece : pieces) {
+      std::string text(random.below(largest_piece), ' ');
+      for (char& c : text) c = static_cast<char>(random.below(256));
+      piece = Bytes::copy_of(text);
+    }
+    snapshot.parts.push_back(Part::in_memory(name, pieces));
   }
-  void receive(NodeId from, Kind kind, Bytes body) {
-    on(MessageArrived{{from, NodeId{2}, Generation{1}, kind, std::move(body)}});
+  return snapshot;
+}
+
+std::string content_of(const Snapshot& snapshot) {
+  std::vector<std::byte> all(snapshot.size());
+  snapshot.read(0, all);
+  return as_text(all);
+}
+
+// Node 0 holds the snapshot, and node 1 another of the same name. Returns whether all others got
+// the right one.
+bool all_fetch(uint64_t seed, Sabotage sabotage, uint64_t& messages_lost) {
+  constexpr uint32_t kNodes = 6;
+  const test::TempFolder folder;
+  Random random(seed);
+  sim::WorldOptions options{.seed = seed};
+  options.network.jitter = options.network.latency = microseconds(500);
+  const auto some_time = [&] { return Instant{} + seconds(random.uniform(0.001, 0.02)); };
+  for (int faults = 0; faults < 8; ++faults) {
+    const NodeId node{1 + static_cast<uint32_t>(random.below(kNodes - 1))};
+    const NodeId other{static_cast<uint32_t>(random.below(node.value))};
+    options.faults.push_back(sim::drop_link(some_time(), node, other, milliseconds(1)));
   }
-  static Bytes request(uint64_t id) {
-    return FileRequest{FileRequest::Kind::read, "a", 0, 9, {}}.encode(id);
-  }
-
-  FileStateMachine state_machine_{kSelf, 40};
-  Outbox out_;
-};
-
-TEST_F(FileStateMachineTest, A_request_without_an_answer_is_sent_again_over_the_next_link) {
-  AskFile ask;
-  ask.to = kServer;
-  on(CallPosted{&ask});
-  ASSERT_EQ(out_.sends.size(), 1u);
-  on(PeerLost{kServer, "reset"});
-  on(PeerUp{kServer, true});
-  ASSERT_EQ(out_.sends.size(), 1u);
-  for (const bool first : {true, false}) {
-    receive(kServer, Kind::give_file, FileAnswer{"", 7, Bytes::copy_of("abc")}.encode(41));
-    EXPECT_EQ(out_.completions.size(), first ? 1u : 0u);
-  }
-  EXPECT_EQ(ask.answer.file_size, 7u);
-  EXPECT_EQ(ask.answer.bytes.size(), 3u);
-  on(PeerUp{kServer, true});
-  EXPECT_TRUE(out_.sends.empty());
+  options.faults.push_back(sim::kill(some_time(), NodeId{2}));
+  const Snapshot original = random_snapshot(seed, 3000);
+  const bool uses_files = seed % 2 == 0;
+  TransferNodes nodes(kNodes, options, {.chunk_bytes = 40, .sabotage = sabotage});
+  nodes.machines[0]->hold("it",
+                          uses_files ? write_parts(original, folder.path(""), disk()) : original);
+  nodes.machines[1]->hold("it", random_snapshot(seed + 1, 3000));
+  bool are_right = true;
+  const bool have_finished = nodes.run([&](uint32_t rank, WorkerPort& port) {
+    if (rank < 2) return;
+    port.sleep(seconds(random.uniform(0, 0.005)));
+    const Wanted wanted{"it", seed, {NodeId{0}}, nodes.membership.members};
+    const auto error = error_of([&] {
+      Snapshot copy = fetch(port, wanted, uses_files ? Fetch::Into::listing : Fetch::Into::memory);
+      const std::string own = folder.path(std::to_string(rank));
+      if (uses_files && disk().make_folder(own) == 0) fetch_files(port, wanted, copy, own, disk());
+      are_right &= copy.note == original.note && content_of(copy) == content_of(original);
+    });
+    are_right &= !error;
+  });
+  messages_lost += nodes.world.counters(NodeId{0}).messages_lost;
+  return have_finished && are_right;
 }
 
-TEST_F(FileStateMachineTest, A_request_to_the_current_leader_follows_a_change_of_the_leader) {
-  const auto sent_to = [&](NodeId node) {
-    return out_.sends.size() == 1 && out_.sends[0].to == node;
-  };
-  AskFile ask;
-  ask.to = kCurrentLeader;
-  on(Notice{JoiningThrough{kOther}});
-  on(PeerUp{kOther, true});
-  on(CallPosted{&ask});
-  on(PeerUp{kServer, true});
-  EXPECT_TRUE(sent_to(kOther)) << "a further link does not attract the request";
-  on(Notice{JoiningThrough{kServer}});
-  EXPECT_TRUE(sent_to(kServer)) << "the link to a frozen leader does not break";
-  on(Notice{MembershipChanged{
-      {Generation{1}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}}});
-  EXPECT_TRUE(sent_to(kOther));
+TEST(Transfer, A_snapshot_arrives_intact_although_links_break_and_a_relay_fails) {
+  uint64_t lost = 0;
+  for (uint64_t seed = 1; seed <= 200; ++seed) ASSERT_TRUE(all_fetch(seed, {}, lost)) << seed;
+  EXPECT_GT(lost, 100U);
 }
 
-TEST_F(FileStateMachineTest, A_request_to_the_current_leader_fails_when_no_other_node_is_left) {
-  AskFile before, after;
-  before.to = after.to = kCurrentLeader;
-  on(CallPosted{&before});
-  on(Notice{MembershipChanged{{Generation{2}, {{kSelf, "", 1, WorkerId{0}}}}}});
-  EXPECT_FALSE(before.error.empty());
-  on(CallPosted{&after});
-  EXPECT_FALSE(after.error.empty());
+TEST(Transfer, A_relay_that_passes_on_another_snapshot_is_caught) {
+  uint64_t lost = 0;
+  bool is_caught = false;
+  for (uint64_t seed = 1; seed <= 20; ++seed)
+    is_caught |= !all_fetch(seed, Sabotage::ignores_ids, lost);
+  EXPECT_TRUE(is_caught);
 }
 
-TEST_F(FileStateMachineTest, A_request_to_a_node_that_leaves_the_job_fails) {
-  AskFile ask;
-  ask.to = kServer;
-  on(CallPosted{&ask});
-  on(Notice{MembershipChanged{{Generation{2}, {{kOther, "", 1, WorkerId{0}}}}}});
-  ASSERT_EQ(out_.completions.size(), 1u);
-  EXPECT_NE(ask.error.find("node 0 left the job"), std::string::npos);
+TEST(Transfer, A_holder_refuses_what_it_lacks_unless_that_may_still_come) {
+  TransferNodes nodes(2);
+  EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+    if (rank == 0) {
+      port.sleep(seconds(1));
+      hold(port, "late", {7});
+      StartInBackground start(
+          [](WorkerPort& own) { own.sleep(seconds(1)), hold(own, "promised", {8}); }, "promised");
+      port.call(start);
+      return port.sleep(seconds(2));
+    }
+    const auto id_of = [&](const char* name, uint32_t waits_before) {
+      uint64_t id = 0;
+      const Wanted wanted{name, 0, {NodeId{0}}, {}, waits_before};
+      error_of([&] { id = fetch(port, wanted, Fetch::Into::listing).id; });
+      return id;
+    };
+    EXPECT_EQ(id_of("late", 1), 0U);  // the generation is 1 already
+    EXPECT_EQ(id_of("late", 2), 7U);
+    port.sleep(milliseconds(10));
+    EXPECT_EQ(id_of("promised", 0), 8U);
+  }));
 }
 
-TEST_F(FileStateMachineTest, An_impatient_request_fails_when_the_link_breaks) {
-  AskFile ask;
-  ask.to = kServer;
-  ask.waits_for_reconnect = false;
-  on(CallPosted{&ask});
-  on(PeerLost{kOther, "reset"});
-  EXPECT_TRUE(out_.completions.empty());
-  on(PeerLost{kServer, "reset"});
-  ASSERT_EQ(out_.completions.size(), 1u);
-  EXPECT_EQ(ask.error, "node 0 does not answer");
+TEST(Transfer, A_file_that_has_changed_since_it_was_written_is_not_accepted) {
+  const test::TempFolder there, here;
+  const Snapshot snapshot{1, "", {Part::in_memory("part", {Bytes::copy_of("abc")})}};
+  TransferNodes nodes(2);
+  nodes.machines[0]->hold("it", write_parts(snapshot, there.path(""), disk()));
+  there.write("part", "abd");
+  nodes.run([&](uint32_t rank, WorkerPort& port) {
+    if (rank == 0) return;
+    const Wanted wanted{"it", 1, {NodeId{0}}};
+    Snapshot listing = fetch(port, wanted, Fetch::Into::listing);
+    EXPECT_THROW(fetch_files(port, wanted, listing, here.path(""), disk()), Error);
+  });
 }
 
-TEST_F(FileStateMachineTest, An_impatient_request_times_out_only_during_a_membership_change) {
-  AskFile before, after;
-  before.to = after.to = kServer;
-  before.waits_for_reconnect = after.waits_for_reconnect = false;
-  on(CallPosted{&before});
-  on(TimerFired{StateMachineId::files, 41});
-  EXPECT_TRUE(out_.completions.empty());
-  on(Notice{StopWorkers{}});
-  ASSERT_EQ(out_.wakes.size(), 1u);
-  on(CallPosted{&after});
-  ASSERT_EQ(out_.wakes.size(), 1u);
-  on(TimerFired{StateMachineId::files, 41});
-  EXPECT_EQ(out_.completions, std::vector<Call*>{&before});
-  on(TimerFired{StateMachineId::files, 42});
-  EXPECT_EQ(out_.completions, std::vector<Call*>{&after});
+TEST(Transfer, A_listing_whose_part_leads_out_of_its_folder_does_not_decode) {
+  for (const char* name : {"", "..", "../part", "/part", "deep/part", ".hidden"})
+    EXPECT_FALSE(try_decode<Answer>(encode(Answer{1, Snapshot{1, "", {{name}}}}))) << name;
+  EXPECT_TRUE(try_decode<Answer>(encode(Answer{1, Snapshot{1, "", {{"part"}}}})));
 }
 
-TEST_F(FileStateMachineTest, An_upload_to_a_failed_leader_does_not_delay_a_membership_change) {
-  AskFile sent;
-  sent.to = kServer, sent.request.kind = FileRequest::Kind::write;
-  on(CallPosted{&sent});
-  on(PeerLost{kServer, "reset"});
-  EXPECT_TRUE(out_.completions.empty());
-  on(Notice{StopWorkers{}});
-  EXPECT_EQ(out_.completions, std::vector<Call*>{&sent});
-}
-
-TEST_F(FileStateMachineTest, An_upload_to_a_leaving_node_fails_when_that_node_has_gone) {
-  AskFile before, after;
-  before.to = after.to = kServer;
-  before.request.kind = after.request.kind = FileRequest::Kind::write;
-  Membership membership{Generation{2}, {{kSelf, "", 1, WorkerId{0}}}};
-  membership.leaving = {{kServer, "", 1, WorkerId{0}}};
-  on(PeerUp{kServer, true});
-  on(CallPosted{&before});
-  on(Notice{MembershipChanged{membership}});
-  EXPECT_TRUE(out_.completions.empty());
-  on(PeerLost{kServer, "closed"});
-  EXPECT_EQ(out_.completions, std::vector<Call*>{&before});
-  on(CallPosted{&after});
-  EXPECT_EQ(out_.completions, std::vector<Call*>{&after});
-}
-
-TEST_F(FileStateMachineTest, A_request_that_comes_twice_is_served_once) {
-  receive(kOther, Kind::ask_file, request(5));
-  receive(kOther, Kind::ask_file, request(5));
-  NextFileRequest first, second;
-  on(CallPosted{&first});
-  EXPECT_EQ(out_.completions.size(), 1u);
-  EXPECT_EQ(first.id, 5u);
-  on(CallPosted{&second});
-  EXPECT_TRUE(out_.completions.empty());
-  AnswerFile answer;
-  answer.to = kOther;
-  answer.id = 5;
-  on(CallPosted{&answer});
-  ASSERT_EQ(out_.sends.size(), 1u);
-  EXPECT_EQ(out_.sends[0].to, kOther);
-}
-
-TEST_F(FileStateMachineTest, A_server_thread_is_notified_when_a_client_leaves_the_job) {
-  on(PeerUp{kOther});
-  receive(kOther, Kind::ask_file, request(5));
-  on(PeerLost{kOther, "reset"});
-  NextFileRequest next;
-  on(CallPosted{&next});
-  EXPECT_TRUE(out_.completions.empty());  // the client may still reconnect and ask again
-  on(Notice{MembershipChanged{{Generation{2}, {{kServer, "", 1, WorkerId{0}}}}}});
-  ASSERT_EQ(out_.completions.size(), 1u);
-  EXPECT_EQ(next.request.kind, FileRequest::Kind::client_left);
-  EXPECT_EQ(next.from, kOther);
-}
-
-TEST_F(FileStateMachineTest, Unreadable_messages_are_dropped) {
-  receive(kOther, Kind::ask_file, Bytes::copy_of("?"));
-  EXPECT_EQ(out_.lines.size(), 1u);
-  receive(kOther, Kind::give_file, Bytes::copy_of("?"));
-  EXPECT_TRUE(out_.completions.empty());
+TEST(Snapshot, Detaching_copies_only_what_is_borrowed) {
+  std::string borrowed = "borrowed", rows = "rows";
+  const auto owned = std::make_shared<std::string>("owned");
+  const auto feed = [&](const Sink& sink) { sink(std::as_bytes(std::span(rows))); };
+  Snapshot snapshot{
+      .parts = {Part::in_memory("a", {Bytes::borrow(std::as_bytes(std::span(borrowed))),
+                                      Bytes::borrow(std::as_bytes(std::span(*owned)), owned)}),
+                {.name = "b", .size = 4, .feed = feed}}};
+  EXPECT_EQ(snapshot.borrowed_bytes(), 12U);
+  snapshot.detach();
+  EXPECT_EQ(snapshot.borrowed_bytes(), 0U);
+  borrowed[0] = rows[0] = (*owned)[0] = '?';
+  EXPECT_EQ(content_of(snapshot), "borrowed?wnedrows");
 }
 
 }  // namespace
-}  // namespace hemiola
+}  // namespace hemiola::transfer

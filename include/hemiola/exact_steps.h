@@ -131,6 +131,10 @@ struct ExactModel {
   std::string identity = {};
   std::string former_identity = {};  // if set, a checkpoint that was written with it is resumed too
   std::string state_file = "state.bin";  // the checkpoint file that stores what `save` returns
+  // Optional. If a part that `save` has just returned is a copy that will not change, such as a
+  // download from a GPU, this returns what keeps it alive, and the engine need not copy it again.
+  // Any thread may release the result.
+  std::function<std::shared_ptr<const void>(std::span<const std::byte> part)> owner_of = {};
 
   // It is needed under an averaging scheme, if Run::averages() is true. With tables it is optional,
   // and is stored in the saved model like a Run::replica() with the name "dense".

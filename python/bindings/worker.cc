@@ -24,7 +24,7 @@ PythonWorker::Call::Call(PythonWorker& worker) : worker_(worker) {
 }
 
 PythonWorker::Call::~Call() {
-  if (--worker_.depth_ == 0) worker_.saved_parts_.clear();
+  if (--worker_.depth_ == 0) worker_.release_saved_parts();
 }
 
 template <class Callback>
@@ -93,7 +93,7 @@ void PythonWorker::leave(uint64_t loop) {
     const nb::gil_scoped_release released;
     joined_->loops.extract(loop);
   }
-  if (--depth_ == 0) saved_parts_.clear();
+  if (--depth_ == 0) release_saved_parts();
   is_leaving_loop_ = was_leaving;
 }
 
@@ -137,16 +137,29 @@ AveragedValues PythonWorker::averaged_values(nb::handle array, size_t statistics
           callback_of(std::move(copy_to_model))};
 }
 
+// The engine's threads do not have the GIL, so they must never drop the last reference.
+void PythonWorker::release_saved_parts() {
+  std::erase_if(saved_parts_, [](const SavedPart& part) { return part.buffer.use_count() == 1; });
+}
+
 void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::object load,
                                        const nb::dict& checks) {
   model.save = [this, function = keep(std::move(save))] {
     return call_back([&] {
       std::vector<std::span<const std::byte>> parts;
       for (const nb::handle part : function()) {
-        parts.push_back(saved_parts_.emplace_back(part).bytes());
+        const auto buffer = std::make_shared<PythonBuffer>(part);
+        saved_parts_.push_back({buffer, nb::hasattr(part, "is_download")});
+        parts.push_back(buffer->bytes());
       }
       return parts;
     });
+  };
+  model.owner_of = [this](std::span<const std::byte> bytes) {
+    const auto found = std::ranges::find_if(saved_parts_, [&](const SavedPart& part) {
+      return part.is_download && part.buffer->bytes().data() == bytes.data();
+    });
+    return found == saved_parts_.end() ? nullptr : found->buffer;
   };
   model.load = [this, function = keep(std::move(load))](std::span<const std::byte> bytes) {
     call_back([&] {

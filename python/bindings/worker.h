@@ -197,8 +197,14 @@ class PythonWorker {
 
   std::list<nb::object> kept_;
   std::list<PythonArray<float>> replicas_;
-  // The buffers that the `save` of declare_exact_steps() has returned, until the current call ends.
-  std::list<PythonBuffer> saved_parts_;
+  // The buffers that the `save` of declare_exact_steps() has returned, until the first call ends
+  // after which the engine does not hold them.
+  struct SavedPart {
+    std::shared_ptr<PythonBuffer> buffer;
+    bool is_download = false;  // see ExactModel::owner_of
+  };
+  std::vector<SavedPart> saved_parts_;
+  void release_saved_parts();
   std::shared_ptr<JoinedRun> joined_;  // null after close()
   std::optional<ExactSteps> exact_;
   uint64_t loops_opened_ = 0;

@@ -13,7 +13,7 @@
 #include "hemiola/table/frames.h"
 #include "hemiola/table/node_table.h"
 #include "hemiola/table/state_machine.h"
-#include "hemiola/transfer/calls.h"
+#include "hemiola/transfer/state_machine.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/record/diagnosis.h"
 
@@ -27,11 +27,28 @@ void round_trip(const Bytes& body) {
   if (message) HEMIOLA_CHECK(std::ranges::equal(encode(*message).span(), body.span()));
 }
 
-template <class Message>
-void round_trip_with_id(const Bytes& body) {
-  uint64_t id = 0;
-  const auto message = Message::decode(body, id);
-  if (message) HEMIOLA_CHECK(std::ranges::equal(message->encode(id).span(), body.span()));
+// A node that holds one snapshot and fetches another gets the same bytes as each kind of message,
+// before and after a listing.
+void snapshot_message(const Bytes& body) {
+  transfer::StateMachine machine(NodeId{0}, 1, {.chunk_bytes = 16});
+  machine.hold("a", {1, "", {Part::in_memory("part", {Bytes::copy_of(std::string(50, 'x'))})}});
+  Outbox out;
+  const auto handle = [&](Event event) { machine.on(event, {}, out); };
+  const auto receive = [&](Kind kind, const Bytes& bytes) {
+    handle(MessageArrived{{NodeId{1}, NodeId{0}, {}, kind, bytes}});
+  };
+  transfer::Fetch fetch({"b", 0, {NodeId{1}}}, transfer::Fetch::Into::memory);
+  handle(CallPosted{&fetch});
+  const uint64_t download = try_decode<transfer::Request>(out.sends.at(0).body)->download;
+  const Bytes answer = Bytes::copy_of(encode_as_text(download) + as_text(body));
+  const auto decoded = try_decode<transfer::Answer>(answer);
+  const bool fits_memory = !decoded || !decoded->listing || decoded->listing->size() < 1 << 20;
+  receive(Kind::ask_snapshot, body);
+  receive(Kind::snapshot_range, answer);
+  if (fits_memory) receive(Kind::snapshot_listing, answer);
+  receive(Kind::snapshot_listing, encode(transfer::Answer{download, Snapshot{2, "", {{"p", 20}}}}));
+  receive(Kind::snapshot_range, answer);
+  receive(Kind::ask_snapshot, body);
 }
 
 // A Join with another wire version is only partly decoded, so it cannot be encoded again.
@@ -203,8 +220,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       round_trip<GiveBlock>,
       round_trip<ReducePart>,
       round_trip<ReduceSum>,
-      round_trip_with_id<FileRequest>,
-      round_trip_with_id<FileAnswer>,
+      round_trip<transfer::Request>,
+      round_trip<transfer::Answer>,
+      snapshot_message,
       table_frame,
       table_sections,
       run_record,

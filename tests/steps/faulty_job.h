@@ -280,7 +280,6 @@ class FaultyJob {
             .attachment = {.flags = setup_.flags,
                            .joins_later = process.instance > nodes_,
                            .steps = {.chunk_values = 8,
-                                     .state_chunk_bytes = 48,
                                      .window_bytes = 128,
                                      .time_between_assignments = time_between_assignments_,
                                      .audit_budget = hardware_ ? 1 : steps::Tuning{}.audit_budget,
@@ -289,9 +288,10 @@ class FaultyJob {
                                      .first_round_bytes = 20'000,
                                      .shortest_round = milliseconds(20),
                                      .sabotage = sabotage_},
-                           .host = {.memory = draw_shared_memory()}}});
+                           .host = {.memory = draw_shared_memory()}},
+            .transfer = {.chunk_bytes = 48}});
     auto core = process.node->take_core();
-    core->add(StateMachineId::files, std::make_unique<EndObserver>(process));
+    core->add(StateMachineId::link, std::make_unique<EndObserver>(process));
     return {std::move(core), [&process](WorkerPort& port) { process.node->serve(port); }};
   }
 

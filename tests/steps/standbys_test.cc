@@ -491,8 +491,7 @@ TEST(SlowLinks, A_window_that_holds_the_packed_sums_fills_a_long_link) {
 TEST(SlowLinks, The_state_crosses_one_once_however_many_nodes_are_behind_it) {
   constexpr size_t kValues = 1'000'000;
   constexpr double kDown = 10 * kMegabit, kOnce = sizeof(float) * kValues / kDown;
-  for (const steps::Sabotage sabotage :
-       {steps::Sabotage::none, steps::Sabotage::copies_state_to_each}) {
+  for (const auto sabotage : {transfer::Sabotage::none, transfer::Sabotage::ignores_relays}) {
     const FleetJob job{
         .machines = {kNear,
                      {.down = kDown, .latency = milliseconds(20), .nodes = 4, .comes_later = true}},
@@ -500,12 +499,12 @@ TEST(SlowLinks, The_state_crosses_one_once_however_many_nodes_are_behind_it) {
         .micro_batches = 5,
         .scheme = "gossip(50)",
         .settings = {kAdmitAll},
-        .tuning = {.sabotage = sabotage}};
+        .transfer = {.sabotage = sabotage}};
     UnequalFleet::run(job, [&](UnequalFleet& fleet) {
       fleet.add(1);
       fleet.measure(0, 20);
       EXPECT_TRUE(fleet.takes_part(1));
-      EXPECT_EQ(fleet.longest_step() < 1.5 * kOnce, sabotage == steps::Sabotage::none)
+      EXPECT_EQ(fleet.longest_step() < 1.5 * kOnce, sabotage == transfer::Sabotage::none)
           << fleet.longest_step() / kOnce;
     });
   }

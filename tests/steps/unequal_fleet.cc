@@ -126,8 +126,8 @@ std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> UnequalFl
       },
       runtime::SimulatedNode::Options{
           .cluster = cluster,
-          .attachment = {
-              .flags = setup_.flags, .joins_later = joins_later, .steps = job_.tuning}}));
+          .attachment = {.flags = setup_.flags, .joins_later = joins_later, .steps = job_.tuning},
+          .transfer = job_.transfer}));
   return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
 }
 

@@ -37,6 +37,7 @@ struct FleetJob {
   std::string scheme = {};
   std::vector<std::string> settings = {};
   steps::Tuning tuning = {};
+  transfer::Options transfer = {};
   uint64_t seed = 1;
   bool has_table = false;        // a "step" is then a pass over `micro_batches` blocks
   uint32_t evaluates_every = 0;  // steps; that takes 15 s
@@ -66,6 +67,7 @@ class UnequalFleet {
   void lose_store(Duration span) { world_->inject(sim::store_outage(world_->now(), span)); }
   void slow_down(size_t machine, double factor, Duration span);
 
+  Instant now() const { return world_->now(); }
   bool takes_part(size_t machine) const;
   uint32_t generation() const { return world_->membership_in_store().generation.value; }
   uint64_t computed_by(size_t machine) const { return computed_[machine]; }  // micro-batches

@@ -16,10 +16,8 @@ void ProgressLog::merge(const ProgressLog& other) {
   if (other.pass_ > pass_) {
     pass_ = other.pass_;
     last_ = other.last_;
-    position_.clear();
     done_.clear();
   }
-  if (position_.empty()) position_ = other.position_;
   done_.insert(other.done_.begin(), other.done_.end());
 }
 
@@ -37,7 +35,6 @@ void ProgressLog::close(uint32_t pass, const PassTotals& totals) {
   if (pass != pass_) return;
   ++pass_;
   last_ = totals;
-  position_.clear();
   done_.clear();
 }
 
@@ -57,11 +54,10 @@ void ProgressLog::start_over() {
   forget_done_blocks();
   pass_ = 0;
   last_ = {};
-  position_.clear();
 }
 
 void ProgressLog::encode(Writer& out) const {
-  out.put(pass_).put_text(position_).put(concluded_);
+  out.put(pass_).put(concluded_);
   put_fields(out, last_);
   out.put(static_cast<uint32_t>(done_.size()));
   for (const auto& [block, values] : done_) out.put(block).put_all(std::span(values));
@@ -71,7 +67,6 @@ void ProgressLog::encode(Writer& out) const {
 ProgressLog ProgressLog::decode(Reader& in) {
   ProgressLog log;
   log.pass_ = in.get<uint32_t>();
-  log.position_ = in.get_text();
   log.concluded_ = in.get<Concluded>();
   if (log.concluded_ > Concluded::complete) in.fail();
   get_fields(in, log.last_);

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -40,16 +39,12 @@ class ProgressLog {
  public:
   ProgressLog() = default;
   // Restores a log from a checkpoint, without finished blocks and with an empty history().
-  ProgressLog(uint32_t pass, double last_pass_ended, std::string position)
-      : pass_(pass), last_{.ended = last_pass_ended}, position_(std::move(position)) {}
+  ProgressLog(uint32_t pass, double last_pass_ended)
+      : pass_(pass), last_{.ended = last_pass_ended} {}
 
   // The current pass, which is also the number of closed passes.
   uint32_t pass() const { return pass_; }
   const PassTotals& last_totals() const { return last_; }
-  // Where a new process enters the program (runtime/position/position.h). It is set in checkpoints
-  // and before an admission, and lasts until the pass is closed.
-  const std::string& position() const { return position_; }
-  void set_position(std::string position) { position_ = std::move(position); }
   // The finished blocks of the current pass, and their values.
   const std::map<uint32_t, std::vector<double>>& done() const { return done_; }
   bool has(uint32_t block) const { return done_.contains(block); }
@@ -79,7 +74,7 @@ class ProgressLog {
   // blocks. It also clears History::resumed_at, so that elapsed() no longer includes the time spent
   // on the forgotten blocks.
   void forget_done_blocks();
-  // Returns to pass 0, without a position, blocks or elapsed time. The history stays.
+  // Returns to pass 0, without blocks or elapsed time. The history stays.
   void start_over();
 
   void encode(Writer& out) const;
@@ -89,7 +84,6 @@ class ProgressLog {
  private:
   uint32_t pass_ = 0;
   PassTotals last_;
-  std::string position_;
   Concluded concluded_ = Concluded::not_yet;
   std::map<uint32_t, std::vector<double>> done_;
   History history_;

@@ -96,7 +96,6 @@ TEST(ProgressLog, A_truncated_log_fails_to_decode) {
   ProgressLog progress_log;
   progress_log.add(0, {2, {1.5, -2}});
   progress_log.close({3}, 4.25);
-  progress_log.set_position("here");
   Writer out;
   progress_log.encode(out);
   const Bytes bytes = std::move(out).take();
@@ -108,25 +107,9 @@ TEST(ProgressLog, A_truncated_log_fails_to_decode) {
   }
 }
 
-TEST(ProgressLog, A_position_reaches_other_logs_and_lasts_until_its_pass_is_closed) {
-  ProgressLog log, other;
-  log.set_position(std::string("\0\xff", 2));
-  other.merge(encode_and_decode_log(log));
-  other.merge(ProgressLog());
-  EXPECT_EQ(other.position(), log.position());
-
-  log.close({5}, 1);
-  log.merge(other);
-  EXPECT_EQ(log.position(), "");
-  other.merge(log);
-  EXPECT_EQ(other.position(), "");
-  EXPECT_EQ(other.last_totals().reduced, std::vector<double>{5});
-}
-
 TEST(ProgressLog, Forgetting_blocks_keeps_the_passes_and_starting_over_keeps_only_the_history) {
   ProgressLog log;
   log.close({}, 1);
-  log.set_position("here");
   log.add(1, {4, {1}});
   log.history().resume_with({.initial = 3});
   log.history().resumed_at = seconds(9);
@@ -135,12 +118,10 @@ TEST(ProgressLog, Forgetting_blocks_keeps_the_passes_and_starting_over_keeps_onl
   log.forget_done_blocks();
   EXPECT_TRUE(log.done().empty());
   EXPECT_EQ(log.pass(), 1u);
-  EXPECT_EQ(log.position(), "here");
   EXPECT_EQ(log.elapsed(), seconds(1));
 
   restarted.start_over();
   EXPECT_EQ(restarted.pass(), 0u);
-  EXPECT_TRUE(restarted.position().empty());
   EXPECT_TRUE(restarted.done().empty());
   EXPECT_EQ(restarted.elapsed(), Duration{});
   EXPECT_EQ(restarted.history().counts().rows.initial, 3u);

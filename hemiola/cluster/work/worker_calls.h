@@ -29,7 +29,6 @@ class WorkerCalls {
   std::optional<uint32_t> awaited_sum() const;
 
   void resume_from(ProgressLog log);
-  void set_position(std::string position) { log_.set_position(std::move(position)); }
   void record_conclusion(Concluded how) { log_.add(how); }
   // Call this after the membership has been replaced.
   void on_membership_changed();

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -23,7 +24,12 @@ class Bytes {
 
   static Bytes copy_of(std::span<const std::byte> from);
   static Bytes copy_of(std::string_view text) { return copy_of(std::as_bytes(std::span(text))); }
+  // The result does not keep the memory alive, unless it has an `owner`.
+  static Bytes borrow(std::span<const std::byte> from, std::shared_ptr<const void> owner = {}) {
+    return {{std::move(owner), from.data()}, 0, from.size()};
+  }
 
+  bool is_borrowed() const { return size_ > 0 && block_.use_count() == 0; }
   const std::byte* data() const { return data_; }
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
@@ -65,5 +71,10 @@ inline Bytes Bytes::copy_of(std::span<const std::byte> from) {
   if (!from.empty()) std::memcpy(block.data(), from.data(), from.size());
   return std::move(block).freeze();
 }
+
+inline std::string as_text(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+inline std::string as_text(const Bytes& bytes) { return as_text(bytes.span()); }
 
 }  // namespace hemiola

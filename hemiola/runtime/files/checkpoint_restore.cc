@@ -26,7 +26,7 @@ std::string counted(uint64_t n, const std::string& what) {
 }
 
 void require_position(const Manifest& manifest, const std::string& path) {
-  if (!manifest.progress_log->position().empty()) return;
+  if (!manifest.position_file.name.empty() || !manifest.position_of_version_3.empty()) return;
   const std::string& own_file = manifest.program_file.name;
   throw Error(
       fmt::format(
@@ -62,13 +62,13 @@ void require_same_way_of_training(const Manifest& manifest, const Declarations& 
 
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
                                 uint64_t own_seed, const std::string& path) {
-  const auto stored = checkpoint.program_state();
+  const bool stored = !checkpoint.manifest().program_file.name.empty();
   const auto& exact = declared.exact_steps();
   const bool is_saved_model = checkpoint.manifest().sequence == 0;
   if (!stored && (!exact || (is_saved_model && declared.has_exact_tables()))) return;
   if (stored && exact &&
       std::ranges::count(declared.digests_of_exact_model(),
-                         decode_state_note(stored->note).model_digest) > 0) {
+                         decode_state_note(checkpoint.manifest().program_note).model_digest) > 0) {
     return;
   }
   if (const uint64_t seed = checkpoint.manifest().seed; stored && exact && seed != own_seed) {
@@ -124,6 +124,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   if (choice.start_over) {
     manifest.progress_log->start_over();
     manifest.epochs.clear();
+    manifest.position_file = {};
+    manifest.position_of_version_3.clear();
   }
   CheckpointReader checkpoint(std::move(good), declared.job_data());
   require_same_kind_of_state(checkpoint, declared, config.seed, path);

@@ -24,7 +24,6 @@ TEST(CheckpointRestore, A_checkpoint_can_be_restored_on_any_number_of_nodes) {
     const TempFolder folder;
     CheckpointedJob job(folder.path("c"), writers);
     job.epoch();
-    job.wait_until_written();
     const CheckpointReader checkpoint(newest(folder.path("c")));
     for (const uint32_t readers : {1U, 2U, 6U}) {
       uint32_t rows_read = 0;
@@ -287,19 +286,29 @@ TEST(CheckpointRestore,
      A_checkpoint_of_version_0_2_is_refused_with_the_advice_to_start_from_the_model) {
   const TempFolder folder, next;
   simulate(in_folder(folder), Counting{.epochs = 1});
-  const GoodCheckpoint checkpoint = newest(folder.path("run/checkpoints"));
-  std::string text = to_json(checkpoint.manifest);
-  const size_t field = text.find("\"position\"");
-  text.replace(field, text.find(',', field) - field, R"("passes": [], "restart_points": [])");
-  text.resize(text.rfind(",\n  \"checksum\""));
-  std::ofstream(checkpoint.path + "/manifest.json")
-      << text << ",\n  \"checksum\": " << crc32(std::as_bytes(std::span(text))) << "\n}\n";
+  GoodCheckpoint checkpoint = newest(folder.path("run/checkpoints"));
+  checkpoint.manifest.position_file = {};
+  std::ofstream(checkpoint.path + "/manifest.json") << to_json(checkpoint.manifest);
 
   const auto resume = [&] { simulate(resuming(in_folder(folder)), Counting()); };
   expect_error(ErrorCode::incompatible, resume);
   expect_error("/model", resume);
   simulate(in_folder(next, {.resume = folder.path("run/model")}), Counting{.epochs = 1});
   EXPECT_EQ(saved_values(next, "exact").at(0), 16);
+}
+
+TEST(CheckpointRestore, A_checkpoint_of_version_0_4_has_its_position_in_the_manifest_and_resumes) {
+  const TempFolder folder;
+  simulate(in_folder(folder), Counting{.epochs = 1});
+  auto [path, manifest] = newest(folder.path("run/checkpoints"));
+  const std::string file = path + "/" + std::exchange(manifest.position_file, {}).name;
+  manifest.position_of_version_3 = text_in(file);
+  std::filesystem::remove(file);
+  std::ofstream(path + "/manifest.json") << to_json(manifest);
+  ASSERT_NE(text_in(path + "/manifest.json").find("\"version\": 3"), std::string::npos);
+
+  simulate(resuming(in_folder(folder)), Counting{.epochs = 2});
+  EXPECT_EQ(saved_values(folder, "exact").at(0), 16);
 }
 
 }  // namespace

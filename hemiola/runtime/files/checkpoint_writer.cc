@@ -1,31 +1,66 @@
 #include "hemiola/runtime/files/checkpoint_writer.h"
 
+#include <fmt/format.h>
+
 #include <cmath>
-#include <functional>
+#include <map>
 #include <utility>
 
+#include "hemiola/average/replicas/calls.h"
 #include "hemiola/runtime/files/full_disk.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/runtime/rows/exact_tables.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::runtime {
 namespace {
 
-bool has_room_for_copy(WorkerGeneration& generation) {
+bool has_room_for_start_of_pass(WorkerGeneration& generation) {
   const MemoryWatch* watch = generation.node.memory;
   if (!watch) return true;
   const TableSet::Memory used = generation.node.tables.memory();
   return !generation.any(used.owned_bytes + used.backup_bytes > watch->limit() / 4);
 }
 
-void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point) {
-  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
-  const Instant start = generation.port.now();
-  const Duration idle = generation.idle;
-  generation.defer_rebalancing();
-  generation.node.checkpoints->take_if_due(point, generation.port, generation.sum_function());
-  generation.allow_rebalancing();
-  generation.idle = idle + (generation.port.now() - start);
+bool replicas_are_equal(WorkerGeneration& generation, const ReplicaSet& replicas) {
+  if (replicas.shared()) return true;
+  const double own =
+      hash_of_values(replicas.of(generation.port.worker()).rows(), replicas.layout());
+  return !generation.any(own != generation.sum({generation.is_leader() ? own : 0})[0]);
+}
+
+// The writer is the most senior node of those whose machine has not failed to write for longest.
+// Nothing is returned while a node is busy with the previous checkpoint.
+std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation) {
+  const Checkpoints& checkpoints = *generation.node.checkpoints;
+  const std::vector<Member>& members = generation.node.members;
+  const uint32_t self = generation.place().self.value;
+  enum : size_t { kIsBusy, kNumber, kLastFailure, kValuesPerNode };
+  std::vector<double> values(members.size() * kValuesPerNode);
+  const auto of = [&](uint32_t rank) { return std::span(values).subspan(rank * kValuesPerNode); };
+  if (generation.is_first_of_node()) {
+    of(self)[kIsBusy] = checkpoints.is_busy();
+    of(self)[kNumber] = checkpoints.next_number();
+    of(self)[kLastFailure] = checkpoints.state().last_failure;
+  }
+  values = generation.sum(std::move(values));
+
+  Checkpoints::Plan plan{.generation = generation.node.number, .members = members, .rank = self};
+  std::map<uint64_t, double> last_failures;  // by machine
+  const auto last_failure = [&](uint32_t rank) -> double& {
+    return last_failures[members[rank].domain.machine];
+  };
+  for (uint32_t rank = 0; rank < members.size(); ++rank) {
+    if (of(rank)[kIsBusy] > 0) return std::nullopt;
+    plan.number = std::max(plan.number, static_cast<uint32_t>(of(rank)[kNumber]));
+    last_failure(rank) = std::max(last_failure(rank), of(rank)[kLastFailure]);
+  }
+  for (uint32_t rank = 0; rank < members.size(); ++rank) {
+    if (last_failure(rank) < last_failure(plan.writer)) plan.writer = rank;
+  }
+  plan.has_untried_writer =
+      std::ranges::count(last_failures, 0, [](const auto& entry) { return entry.second; }) > 1;
+  return plan;
 }
 
 }  // namespace
@@ -36,54 +71,149 @@ void gather_finite_model(WorkerGeneration& generation, BorrowedReplicas& replica
   if (generation.is_first_of_node()) generation.state->require_finite_model();
 }
 
-bool has_last_checkpoint(WorkerGeneration& generation) {
-  const Checkpoints* checkpoints = generation.node.checkpoints;
-  return generation.any(generation.is_leader() && checkpoints && checkpoints->totals().has_last);
+std::optional<std::vector<ShardContent>> shards_of_tables(WorkerGeneration& generation,
+                                                          const Declarations& declared,
+                                                          bool for_checkpoint) {
+  if (declared.has_exact_tables())
+    return shards_of_exact_tables(generation, declared, for_checkpoint);
+  return tables_at_rest(generation.node.tables, generation.port,
+                        std::bind_front(&WorkerGeneration::sum, &generation));
 }
 
-Checkpoints::Point CheckpointWriter::point(WorkerGeneration& generation, bool is_last) const {
-  const auto& loop = position_.here().loop;
-  const bool with_blocks = loop && loop->examples > 0 && !generation.start_of_pass;
-  const auto log = [this, &generation, with_blocks] {
-    ProgressLog saved(position_.pass(), position_.seconds(), position_.encode());
-    if (with_blocks) saved.merge(generation.current_log().first.only_current_pass());
-    return saved;
-  };
-  const auto records = records_.complete();
-  Checkpoints::Point point{
-      .log = log,
-      .epoch = static_cast<uint32_t>(records.size()),
-      .elapsed = position_.seconds(),
-      .last = is_last,
-      .tables = generation.node.tables,
-      .replicas = generation.node.replicas,
-      .examples = declared_.description().examples,
-      .prepare_model = [this, &generation] { gather_finite_model(generation, replicas_); },
-      .epochs = [records] { return std::vector(records.begin(), records.end()); },
-      .recovered = generation.log().history().counts().rows};
-  if (program_.exists()) point.program_state = [this] { return program_.state_for_checkpoint(); };
-  if (declared_.has_exact_tables())
-    point.shards = [this, &generation] {
-      return shards_of_exact_tables(generation, declared_, true);
+bool has_last_checkpoint(WorkerGeneration& generation) {
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  return generation.any(generation.is_leader() && checkpoints &&
+                        checkpoints->state().totals.has_last);
+}
+
+Manifest CheckpointWriter::manifest(const Checkpoints& checkpoints) const {
+  Manifest manifest = checkpoints.base_manifest();
+  manifest.examples = declared_.description().examples;
+  manifest.epochs.assign(records_.complete().begin(), records_.complete().end());
+  manifest.progress_log = ProgressLog(position_.pass(), position_.seconds());
+  manifest.progress_log->history().resumed_at = seconds(position_.seconds());
+  if (program_.exists()) manifest.program_file.name = program_.declared().state_file;
+  return manifest;
+}
+
+Snapshot CheckpointWriter::snapshot_of_program() {
+  Snapshot snapshot = program_.exists() ? program_.snapshot_for_checkpoint() : Snapshot();
+  snapshot.parts.push_back(Part::in_memory(kPositionPart, {position_.encode()}));
+  return snapshot;
+}
+
+std::optional<std::vector<Part>> CheckpointWriter::parts_of_rows(WorkerGeneration& generation) {
+  gather_finite_model(generation, replicas_);
+  if (generation.start_of_pass) return generation.start_of_pass->parts;
+  const uint32_t rank = generation.place().self.value;
+  if (const ReplicaSet* replicas = generation.node.replicas) {
+    const bool are_equal = replicas_are_equal(generation, *replicas);
+    if (!generation.is_first_of_node()) return std::vector<Part>();
+    const auto collect_fields = [&](StateFields& fields) {
+      CheckpointCall call;
+      call.fields = &fields;
+      generation.port.call(call);
     };
-  if (generation.start_of_pass) point.snapshot = &*generation.start_of_pass;
-  if (with_blocks && generation.is_leader())
-    point.elapsed = generation.current_log().second.seconds();
-  return point;
+    return {{ShardContent(*replicas, collect_fields, are_equal).as_part(replicas_name(rank))}};
+  }
+  if (const auto shards = shards_of_tables(generation, declared_, true))
+    return parts_of_tables(*shards, rank);
+  generation.warn(fmt::format("skipping the checkpoint of epoch {}: rows keep moving between nodes",
+                              records_.complete().size()));
+  return std::nullopt;
 }
 
 void CheckpointWriter::keep_start_of_pass(WorkerGeneration& generation) {
-  Checkpoints* checkpoints = generation.node.checkpoints;
   const bool at_start =
       generation.node.first_pass == position_.pass() && generation.log().done().empty();
-  if (!checkpoints || !config_.sync.strict || !(generation.closed_last_pass || at_start)) return;
-  if (has_room_for_copy(generation)) {
-    generation.start_of_pass =
-        checkpoints->make_snapshot(point(generation), generation.port, generation.sum_function());
+  if (!generation.node.checkpoints || !config_.sync.strict ||
+      !(generation.closed_last_pass || at_start))
+    return;
+  if (has_room_for_start_of_pass(generation)) {
+    generation.start_of_pass.reset();
+    const auto parts = parts_of_rows(generation);
+    if (!parts) return;
+    generation.start_of_pass.emplace(Snapshot{.parts = *parts}).detach();
+    generation.sum({});
   } else if (!std::exchange(has_warned_of_size_, true)) {
     generation.warn(
         "the tables are too large to be copied at the start of each epoch, so a run that "
         "resumes in the middle of an epoch will not be bit-identical to this run");
+  }
+}
+
+void CheckpointWriter::begin(WorkerGeneration& generation, Checkpoints::Plan plan,
+                             std::vector<Part> rows, double elapsed, Occasion occasion) {
+  Checkpoints& checkpoints = *generation.node.checkpoints;
+  Manifest own = manifest(checkpoints);
+  own.clock = static_cast<uint32_t>(generation.node.tables.slowest.load());
+  own.workers = generation.place().workers_per_node;
+  if (is_in_blocks(generation))
+    own.progress_log->merge(generation.current_log().first.only_current_pass());
+  own.progress_log->history().resumed_at = seconds(elapsed);
+  own.progress_log->history().resume_with(generation.log().history().counts().rows);
+
+  Snapshot snapshot = plan.rank == plan.writer ? snapshot_of_program() : Snapshot();
+  std::ranges::move(rows, std::back_inserter(snapshot.parts));
+  const uint64_t bytes = occasion == Occasion::periodic ? snapshot.borrowed_bytes() : 0;
+  if (bytes > 0 && generation.node.has_room_for(bytes)) {
+    snapshot.detach();
+  } else if (bytes > 0 && !std::exchange(has_warned_of_wait_, true)) {
+    generation.node.log(
+        Level::warning,
+        fmt::format("{} lacks the memory to copy its {} of a checkpoint, so training waits while "
+                    "it writes them",
+                    generation.node.self().description(), human_bytes(bytes)));
+  }
+  plan.is_last = occasion == Occasion::last;
+  checkpoints.begin(std::move(plan), std::move(own), std::move(snapshot), generation.port);
+}
+
+bool CheckpointWriter::is_in_blocks(const WorkerGeneration& generation) const {
+  const auto& loop = position_.here().loop;
+  return loop && loop->examples > 0 && !generation.start_of_pass;
+}
+
+double CheckpointWriter::elapsed(WorkerGeneration& generation) const {
+  return is_in_blocks(generation) && generation.is_leader()
+             ? generation.current_log().second.seconds()
+             : position_.seconds();
+}
+
+void CheckpointWriter::write(WorkerGeneration& generation, Occasion occasion) {
+  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
+  Checkpoints& checkpoints = *generation.node.checkpoints;
+  const Instant start = generation.port.now();
+  const Duration idle = generation.idle;
+  const double now = elapsed(generation);
+  generation.defer_rebalancing();
+  const auto plan = agree_on_plan(generation);
+  auto rows = plan ? parts_of_rows(generation) : std::nullopt;
+  if (rows && generation.is_first_of_node())
+    begin(generation, *plan, std::move(*rows), now, occasion);
+  if (rows) generation.sum({});  // until then a node's rows may still be borrowed
+  generation.allow_rebalancing();
+  const Duration blocked = generation.port.now() - start;
+  generation.idle = idle + blocked;
+  if (!generation.is_leader()) return;
+  if (!plan) {
+    generation.node.log(
+        checkpoints.state().totals.skipped == 0 ? Level::warning : Level::info,
+        fmt::format("skipping the checkpoint of epoch {}: the previous one is still being written",
+                    records_.complete().size()));
+  }
+  checkpoints.count(now, occasion == Occasion::last ? 0 : blocked.seconds(), !rows);
+}
+
+bool CheckpointWriter::write_and_wait(WorkerGeneration& generation, Occasion occasion) {
+  const Checkpoints& checkpoints = *generation.node.checkpoints;
+  std::set<uint64_t> machines;
+  for (const Member& member : generation.node.members) machines.insert(member.domain.machine);
+  wait_for_checkpoint(generation);
+  for (size_t untried = machines.size() - 1;; --untried) {
+    write(generation, occasion);
+    const bool is_full = wait_for_checkpoint(generation);
+    if (untried == 0 || !generation.any(checkpoints.state().needs_other_writer)) return is_full;
   }
 }
 
@@ -92,41 +222,50 @@ bool CheckpointWriter::is_due_by_epochs() const {
   return every > 0 && !position_.here().loop && records_.complete().size() % every == 0;
 }
 
+// The leader's clock decides.
 void CheckpointWriter::write_if_due(WorkerGeneration& generation) {
-  if (!generation.node.checkpoints) return;
-  Checkpoints::Point now = point(generation);
-  now.forced = generation.any(is_requested_);
-  if (now.forced) wait_for_checkpoint(generation);
-  if (now.forced || is_due_by_epochs() || config_.checkpoint.every.epochs == 0)
-    write_checkpoint(generation, now);
-  if (now.forced) wait_for_checkpoint(generation);
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  if (!checkpoints) return;
+  const bool is_due = generation.is_leader() && checkpoints->is_due(elapsed(generation));
+  const auto reasons = generation.sum({is_requested_ ? 1.0 : 0.0, is_due ? 1.0 : 0.0});
+  if (reasons[0] > 0) {
+    write_and_wait(generation, Occasion::requested);
+  } else if (reasons[1] > 0 || is_due_by_epochs()) {
+    write(generation, Occasion::periodic);
+  }
   is_requested_ = false;
 }
 
+bool CheckpointWriter::leader_writes_alone(const WorkerGeneration& generation) const {
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  return program_.is_local() && position_.here().loop && generation.is_leader() && checkpoints &&
+         checkpoints->state().last_failure == 0;
+}
+
 void CheckpointWriter::write_own_replica_if_due(WorkerGeneration& generation) {
-  Checkpoints* checkpoints = generation.node.checkpoints;
-  if (!checkpoints || !checkpoints->is_overdue(generation.job_seconds(), INFINITY)) return;
-  Checkpoints::Point own = point(generation);
-  own.elapsed = generation.job_seconds();
-  own.prepare_model = nullptr;
-  own.is_of_leader_alone = true;
+  if (!leader_writes_alone(generation)) return;
+  Checkpoints& checkpoints = *generation.node.checkpoints;
+  const double now = generation.job_seconds();
+  if (!checkpoints.is_due(now) || checkpoints.is_busy()) return;
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
-  checkpoints->take_if_due(own, generation.port, std::identity());
+  const Checkpoints::Plan plan{.number = checkpoints.next_number(),
+                               .members = {generation.node.self()},
+                               .has_untried_writer = generation.place().nodes > 1};
+  begin(generation, plan, {}, now, Occasion::periodic);
+  checkpoints.count(now, generation.job_seconds() - now, false);
 }
 
 // Tables are also in the saved model, but a program's own model may be in no other file.
 void CheckpointWriter::write_after_loop(WorkerGeneration& generation) {
   is_requested_ = false;
-  write_checkpoint(generation, point(generation, true));
-  wait_for_checkpoint(generation);
+  write_and_wait(generation, Occasion::last);
   if (program_.exists()) error_ = error_of([&] { ensure_last(generation); });
 }
 
 // A failed attempt leaves no new checkpoint to delete, so the loop ends.
 void CheckpointWriter::write_last(WorkerGeneration& generation) {
-  do {
-    write_checkpoint(generation, point(generation, true));
-  } while (wait_for_checkpoint(generation) && make_room_on_disk(generation));
+  while (write_and_wait(generation, Occasion::last) && make_room_on_disk(generation)) {
+  }
 }
 
 void CheckpointWriter::ensure_last(WorkerGeneration& generation) {
@@ -140,6 +279,11 @@ void CheckpointWriter::ensure_last(WorkerGeneration& generation) {
       return Error(text + ": the disk is full", ErrorCode::disk_full);
     return Error(text + "; the warnings above say why");
   });
+}
+
+std::string CheckpointWriter::write_alone(const Checkpoints& checkpoints,
+                                          const std::string& folder) {
+  return write_checkpoint_alone(folder, manifest(checkpoints), snapshot_of_program());
 }
 
 }  // namespace hemiola::runtime

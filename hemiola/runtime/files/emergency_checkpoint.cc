@@ -62,7 +62,6 @@ Manifest manifest_at(ProgressLog log, const LastBoundary::Copy& boundary,
   manifest.examples = examples;
   const Position& position = boundary.position;
   manifest.epochs.assign(position.records.begin(), position.records.end() - position.is_in_epoch());
-  log.set_position(encode_position(position));
   const bool is_in_loop =
       position.loop && !position.loop->has_ended() && boundary.pass == log.pass();
   // The last mean may lack the updates of blocks that are logged as done, so they are repeated.
@@ -101,37 +100,17 @@ bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFl
   return decode_state_note(manifest.program_note).open.step >= steps;
 }
 
-// Returns its path.
-std::string write_program(const std::string& folder, Manifest manifest,
-                          const PositionTracker& position, const EpochRecords& records,
-                          ProgramModel& model) {
-  const ProgramState program = model.state_for_checkpoint();
-  manifest.nodes = manifest.workers = 1;
-  manifest.progress_log = ProgressLog(position.pass(), position.seconds(), position.encode());
-  manifest.progress_log->history().resumed_at = seconds(position.seconds());
-  manifest.epochs.assign(records.complete().begin(), records.complete().end());
-  make_folders(folder, disk());
-  return publish_checkpoint(folder, manifest, [&](const std::string& path) {
-    Background writer(2, 1 << 20);
-    ProgramStateFiles files(path, program, disk(), writer);
-    writer.wait();
-    files.finish(manifest);
-  });
-}
-
 }  // namespace
 
-void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
-                            const PositionTracker& position, const EpochRecords& records,
-                            ProgramModel& model, EventStream& events) try {
+void write_emergency_checkpoint(const Checkpoints& checkpoints, const ResumeFlags& resumed,
+                                CheckpointWriter& writer, uint64_t steps, EventStream& events) try {
   const std::string& folder = checkpoints.folder();
   make_folders(folder, disk());
   const auto lock = try_to_lock(folder);
-  if (has_checkpoint_of(model.steps_done(), folder, resumed)) return;
-  const std::string path =
-      write_program(folder, checkpoints.base_manifest(), position, records, model);
-  events.log(Level::warning, fmt::format("an emergency checkpoint after {} steps is in {}",
-                                         model.steps_done(), path));
+  if (has_checkpoint_of(steps, folder, resumed)) return;
+  const std::string path = writer.write_alone(checkpoints, folder);
+  events.log(Level::warning,
+             fmt::format("an emergency checkpoint after {} steps is in {}", steps, path));
   events.emit(CheckpointSaved{path});
 } catch (const std::exception& error) {
   events.log(Level::warning, std::string("cannot write an emergency checkpoint: ") + error.what());
@@ -139,14 +118,13 @@ void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& r
 
 // There is no CheckpointSaved, because a listener would take this for the run's newest checkpoint.
 void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& self,
-                               const PositionTracker& position, const EpochRecords& records,
-                               ProgramModel& model, EventStream& events) try {
+                               CheckpointWriter& writer, uint64_t steps, EventStream& events) try {
   const std::string name = fmt::format("{}{}", kDoubtfulPrefix, self.node.value);
   const std::string folder = checkpoints.folder() + "/" + name;
-  write_program(folder, checkpoints.base_manifest(), position, records, model);
+  writer.write_alone(checkpoints, folder);
   remove_old(folder, next_sequence(folder) - 1, 1, disk());
-  std::string text = fmt::format("{} has saved its state after {} steps as {}", self.description(),
-                                 model.steps_done(), name);
+  std::string text =
+      fmt::format("{} has saved its state after {} steps as {}", self.description(), steps, name);
   // The launcher names the folder of one that is uploaded.
   if (!is_machines_copy(folder_of(checkpoints.folder())))
     text += "; to go on from there, start a new run with --resume " + folder;
@@ -184,25 +162,28 @@ void EmergencyCheckpoints::write(BlockedJob blocked, const LastBoundary::Copy& b
   } else if (!generation.replicas) {
     use = in_place_;
   }
-  writer_.post([=, &events, held = std::move(held),
-                manifest = manifest_at(std::move(blocked.progress_log), boundary, generation,
-                                       declared.description().examples)](const auto&) {
-    try {
-      {
-        const std::lock_guard lock(use->mutex);
-        write_survivor_rows(own, held, use->cancelled);
-      }
-      if (own != files[0]) return;
-      await_files(files);
-      events.log(Level::warning, "an emergency checkpoint of epoch " +
-                                     std::to_string(manifest.epoch()) + " is in " +
-                                     merge_survivor_rows(folder, files, manifest, data));
-    } catch (const std::exception& error) {
-      events.log(Level::warning,
-                 std::string("cannot write an emergency checkpoint: ") + error.what());
-    }
-    for (const std::string& file : files) std::remove(file.c_str());
-  });
+  writer_ =
+      std::jthread([=, &events, held = std::move(held), earlier = std::move(writer_),
+                    position = encode_position(boundary.position),
+                    manifest = manifest_at(std::move(blocked.progress_log), boundary, generation,
+                                           declared.description().examples)]() mutable {
+        if (earlier.joinable()) earlier.join();
+        try {
+          {
+            const std::lock_guard lock(use->mutex);
+            write_survivor_rows(own, held, use->cancelled);
+          }
+          if (own != files[0]) return;
+          await_files(files);
+          events.log(Level::warning,
+                     "an emergency checkpoint of epoch " + std::to_string(manifest.epoch()) +
+                         " is in " + merge_survivor_rows(folder, files, manifest, position, data));
+        } catch (const std::exception& error) {
+          events.log(Level::warning,
+                     std::string("cannot write an emergency checkpoint: ") + error.what());
+        }
+        for (const std::string& file : files) std::remove(file.c_str());
+      });
 }
 
 void EmergencyCheckpoints::release_tables() {

@@ -11,12 +11,12 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <thread>
 
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/config/flags.h"
+#include "hemiola/runtime/files/checkpoint_writer.h"
 #include "hemiola/runtime/position/last_boundary.h"
-#include "hemiola/runtime/steps/program_model.h"
-#include "hemiola/storage/background.h"
 
 namespace hemiola::runtime {
 
@@ -38,18 +38,16 @@ class EmergencyCheckpoints {
 
   // Shared by the writes that read this generation's tables in place.
   std::shared_ptr<TableUse> in_place_ = std::make_shared<TableUse>();
-  Background writer_{0, 0};  // the thread that writes; the zeros say that it needs no buffers
+  std::jthread writer_;  // of the latest write, which first waits for the one before
 };
 
 // Under exact and local steps every program has the whole state, and saves it when the job has
 // failed. Programs that share a folder take turns, and write only if they have come further than
 // its newest checkpoint. Success or failure is logged.
-void write_checkpoint_alone(const Checkpoints& checkpoints, const ResumeFlags& resumed,
-                            const PositionTracker& position, const EpochRecords& records,
-                            ProgramModel& model, EventStream& events);
+void write_emergency_checkpoint(const Checkpoints& checkpoints, const ResumeFlags& resumed,
+                                CheckpointWriter& writer, uint64_t steps, EventStream& events);
 // Likewise after a dispute, but into a folder of its own, where only a resume that names it looks.
 void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& self,
-                               const PositionTracker& position, const EpochRecords& records,
-                               ProgramModel& model, EventStream& events);
+                               CheckpointWriter& writer, uint64_t steps, EventStream& events);
 
 }  // namespace hemiola::runtime

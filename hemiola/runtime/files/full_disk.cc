@@ -33,18 +33,30 @@ void DiskWait::pause(WorkerGeneration& generation, std::string_view why) {
   next_pause_ = std::min(next_pause_ + seconds(1), kLongestDiskPause);
 }
 
+// A worker that sleeps counts as holding up the job, unlike one in a sum. So all first wait for
+// their own disks, and a disk that hangs is blamed on its node alone.
 bool wait_for_checkpoint(WorkerGeneration& generation) {
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
-  Checkpoints* checkpoints = generation.node.checkpoints;
-  return checkpoints && checkpoints->wait_until_written(generation.place(), generation.port,
-                                                        generation.sum_function());
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  if (!checkpoints) return false;
+  using Stage = Checkpoints::Stage;
+  for (const Stage stage : {Stage::writing_parts, Stage::completing, Stage::awaiting_writer}) {
+    const Instant start = generation.port.now();
+    while (generation.is_first_of_node() && checkpoints->stage() <= stage) {
+      const Duration share{(generation.port.now() - start).ns / 8};
+      generation.port.sleep(std::clamp(share, microseconds(200), milliseconds(50)));
+      generation.current_log();  // unlike sleep(), a call throws when the generation has ended
+    }
+    generation.sum({});
+  }
+  return generation.any(generation.is_leader() && checkpoints->state().has_found_disk_full);
 }
 
 bool make_room_on_disk(WorkerGeneration& generation) {
   wait_for_checkpoint(generation);
   const Checkpoints* checkpoints = generation.node.checkpoints;
-  // Another node's part may arrive after a checkpoint has failed. Deleting such a remnant is no
-  // reason to try again, because each attempt would leave the next.
+  // Deleting the remnant of a failed checkpoint is no reason to try again, because each attempt may
+  // leave the next.
   if (checkpoints && generation.is_leader()) {
     for (const CheckpointPlace& place : checkpoints_in(checkpoints->folder())) {
       if (!has_manifest(place.path)) remove_checkpoint(place.path, disk());
@@ -77,15 +89,6 @@ bool retry_on_all_workers(WorkerGeneration& generation, Duration patience,
     wait.pause(generation,
                error ? error->what() : "another node cannot write because a disk is full");
   }
-}
-
-std::optional<Error> error_of(const std::function<void()>& attempt) {
-  try {
-    attempt();
-  } catch (const Error& error) {
-    return error;
-  }
-  return std::nullopt;
 }
 
 }  // namespace hemiola::runtime

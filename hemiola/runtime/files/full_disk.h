@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 
+#include "hemiola/core/error_of.h"
 #include "hemiola/runtime/worker/generation.h"
 
 namespace hemiola::runtime {
@@ -32,7 +33,5 @@ bool make_room_on_disk(WorkerGeneration& generation);
 // error, or returns false if only others had one.
 bool retry_on_all_workers(WorkerGeneration& generation, Duration patience,
                           const std::function<std::optional<Error>()>& attempt);
-
-std::optional<Error> error_of(const std::function<void()>& attempt);
 
 }  // namespace hemiola::runtime

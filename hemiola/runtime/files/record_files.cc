@@ -134,9 +134,12 @@ void RecordFiles::write_now() {
 }
 
 void RecordFiles::write_soon() {
-  if (recorder_.now().ns < next_write_ns_ || !background_.idle()) return;
+  if (recorder_.now().ns < next_write_ns_) return;
+  if (background_.valid() &&
+      background_.wait_for(std::chrono::seconds(0)) == std::future_status::timeout)
+    return;
   try {
-    background_.post([this](const Background::Buffer&) { write_now(); });
+    background_ = std::async(std::launch::async, [this] { write_now(); });
   } catch (const std::system_error&) {  // the background thread could not be started
     next_write_ns_ = INT64_MAX;
   }

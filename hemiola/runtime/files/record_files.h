@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <functional>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -17,7 +18,6 @@
 #include "hemiola/record/node_recorder.h"
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/worker/declarations.h"
-#include "hemiola/storage/background.h"
 
 namespace hemiola::runtime {
 
@@ -75,7 +75,7 @@ class RecordFiles {
   bool has_ended_ = false;
 
   // Last, so that its work ends before the other members are destroyed.
-  Background background_{1, 0};
+  std::future<void> background_;
 };
 
 }  // namespace hemiola::runtime

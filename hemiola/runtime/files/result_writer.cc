@@ -10,7 +10,6 @@
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/runtime/loops/local_parts.h"
 #include "hemiola/runtime/node/memory_limit.h"
-#include "hemiola/runtime/rows/exact_tables.h"
 #include "hemiola/storage/model_saver.h"
 
 namespace hemiola::runtime {
@@ -63,28 +62,28 @@ std::optional<Error> try_to_save(WorkerGeneration& generation, const Declaration
   ModelSaver& saver = *generation.node.saver;
   RunReport* report = generation.report();
   const bool writes = generation.is_first_of_node();
-  if (writes) saver.set_epoch(epoch);
   generation.state->copy_model_to_tables();
-  const auto shards =
-      declared.has_exact_tables()
-          ? shards_of_exact_tables(generation, declared, false)
-          : tables_at_rest(generation.node.tables, generation.port, generation.sum_function());
+  const auto shards = shards_of_tables(generation, declared, false);
   if (!shards) return Error("the model was not saved: partitions keep moving between nodes");
-  if (writes) saver.set_shards(*shards);
   if (generation.is_leader()) saver.fence();
   uint64_t bytes = 0;
   for (const ShardContent& shard : *shards) bytes += shard.bytes();
   if (report) report->saving(bytes);
-  std::vector<double> sums = generation.sum({});
-  for (uint32_t step = 0; step < ModelSaver::kSteps; ++step) {
-    sums = generation.sum(writes ? saver.step(step, sums) : std::vector<double>(saver.length()));
+  generation.sum({});
+  auto error =
+      writes ? error_of([&] { saver.write(*shards, epoch, generation.port); }) : std::nullopt;
+  const bool are_written = !generation.any(error.has_value());
+  if (generation.is_leader()) {
+    if (are_written)
+      error = error_of([&] { bytes = saver.publish(generation.node.members, generation.port); });
+    saver.remove_drafts();
+    if (report) report->saving(0);
+    if (report && are_written && !error) report->saved(saver.folder(), bytes, epoch);
   }
-  if (report) report->saving(0);
-  const auto error = writes ? error_of([&] { saver.finish(sums); }) : std::nullopt;
-  if (!error && report && sums[0] == 0 && saver.bytes() > 0) {
-    report->saved(saver.folder(), saver.bytes(), epoch);
-  }
-  return error;
+  generation.sum({});
+  if (writes && !generation.is_leader()) saver.remove_drafts();
+  if (!error) return std::nullopt;
+  return Error(std::string("the model was not saved: ") + error->what(), error->code());
 }
 
 }  // namespace

@@ -104,10 +104,11 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
   if (!generation.node.first_pass) {
     stop_keeping_earlier_result();  // it may lack this change of the nodes
     const History::Counts counts = generation.log().history().counts();
-    emit_and_record(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
-                                 counts.joined, counts.left});
+    emit_and_record(NodesChanged{generation.node.number.value, generation.place().nodes,
+                                 counts.lost, counts.joined, counts.left});
   } else if (!std::exchange(has_started_, true)) {
-    if (generation.node.number == 1) {  // it may have begun with more or fewer than were planned
+    if (generation.node.number.value ==
+        1) {  // it may have begun with more or fewer than were planned
       summary_.nodes = generation.place().nodes;
       summary_.workers = summary_.nodes * generation.place().workers_per_node;
     }

@@ -5,13 +5,35 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/runtime/files/checkpoint_restore.h"
+#include "hemiola/unstable/core/hash.h"
+
 namespace hemiola::runtime {
+namespace {
+
+// A node that joins has fetched it before its generation began.
+Bytes target_of_process(WorkerGeneration& generation) {
+  const NodeGeneration& node = generation.node;
+  if (!node.joined_running_job) return node.resumed ? node.resumed->checkpoint.position() : Bytes();
+  Snapshot fetched;
+  const auto is_lost = error_of([&] {
+    fetched = transfer::fetch(generation.port, {kPositionPart}, transfer::Fetch::Into::memory);
+  });
+  if (!is_lost) return fetched.content_of(kPositionPart);
+  generation.fail(
+      Error("all nodes that knew the job's position have failed before a new node had received it; "
+            "continue from the last checkpoint with --resume",
+            ErrorCode::state_lost));
+}
+
+}  // namespace
 
 void Boundaries::start() {
   slot_.until_done([this](WorkerGeneration& generation) {
     generation.finish_if_concluded();
     writes_checkpoints_ = generation.node.checkpoints != nullptr;
-    position_.start(generation.log(), generation.node.joined_running_job);
+    position_.start(generation.log(), target_of_process(generation),
+                    generation.node.joined_running_job);
     if (program_.exists()) program_.fetch(generation);
   });
   meter_.set_loading(position_.target() != nullptr);
@@ -111,12 +133,12 @@ void Boundaries::request_checkpoint() {
 
 bool Boundaries::wants_pause(WorkerGeneration& generation, double since) {
   if (!generation.is_leader()) return false;
-  // A periodic checkpoint of local steps needs no pause.
-  const bool skips_checkpoint = program_.is_local() && position_.here().loop;
+  const bool skips_checkpoint = checkpoints_.leader_writes_alone(generation);
   const bool wants =
       checkpoints_.is_requested() ||
-      generation.wants_pause(
-          skips_checkpoint ? 0 : generation.job_seconds() - std::max(since, last_pause_));
+      (skips_checkpoint
+           ? generation.node.cluster_wants_pause->load()
+           : generation.wants_pause(generation.job_seconds() - std::max(since, last_pause_)));
   if (wants && !position_.here().loop) warn_of_obstacle();
   return wants && position_.here().loop;
 }
@@ -145,8 +167,7 @@ void Boundaries::pause_between_steps(const std::function<bool()>& reaches_bounda
 }
 
 void Boundaries::checkpoint_local_steps(WorkerGeneration& generation) {
-  if (generation.is_leader() && position_.here().loop)
-    checkpoints_.write_own_replica_if_due(generation);
+  checkpoints_.write_own_replica_if_due(generation);
 }
 
 void Boundaries::pause_in_pass(WorkerGeneration& generation, bool may_admit) {
@@ -154,18 +175,19 @@ void Boundaries::pause_in_pass(WorkerGeneration& generation, bool may_admit) {
       generation.any(may_admit && generation.is_leader() && *generation.node.cluster_wants_pause);
   if (generation.stopping()) conclude(generation, Concluded::early, true);
   if (admits) admit(generation);
+  if (generation.is_first_of_node()) transfer::release(generation.port, kPositionPart);
   checkpoints_.write_if_due(generation);
   last_pause_ = generation.job_seconds();
 }
 
-// Every node has the position before the leader proposes, so it outlives any of them.
+// Every node holds the position before the leader proposes, so it outlives any of them.
 void Boundaries::admit(WorkerGeneration& generation) {
   // A strict run checkpoints the start of its pass, but a new process needs the current counters.
   if (generation.start_of_pass && position_.here().loop) mark_blocks();
   if (generation.is_first_of_node()) {
-    SetPosition call;
-    call.position = position_.encode();
-    generation.port.call(call);
+    const Bytes position = position_.encode();
+    transfer::hold(generation.port, kPositionPart,
+                   {hash_bytes(position.span()), "", {Part::in_memory(kPositionPart, {position})}});
   }
   generation.sum({});
   AdmitNodes call;

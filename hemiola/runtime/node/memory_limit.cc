@@ -193,6 +193,14 @@ MemoryWatch::FreeMemory MemoryWatch::query_free_memory() {
   return least;
 }
 
+uint64_t spare_memory(uint64_t limit, uint64_t shares) {
+  const auto above_reserve = [](MemoryWatch::FreeMemory free) {
+    return free.bytes - std::min(free.bytes, memory_reserve_for(free.limit));
+  };
+  const MemoryWatch::FreeMemory free = MemoryWatch::query_free_memory();
+  return std::min(above_reserve(free) / shares, above_reserve(tighter_of_own_limit(free, limit)));
+}
+
 MemoryWatch::MemoryWatch(uint64_t limit, FreeMemory (*query)())
     : limit_(limit), query_(query), room_(room_for_rows_in(limit)) {}
 

@@ -26,6 +26,9 @@ uint64_t memory_of_machine();
 uint64_t memory_limit(const EngineConfig& config);
 // The same if all nodes run on this machine, so that by default each gets an equal share.
 uint64_t memory_limit_on_one_machine(const EngineConfig& config);
+// What this process may still take of its `limit`, and of its share of the free memory, before a
+// job would stop for lack of memory.
+uint64_t spare_memory(uint64_t limit, uint64_t shares);
 
 uint64_t room_for_rows_in(uint64_t memory);
 // Of one copy. Sparse tables have their size in `resumed`, which may be null.

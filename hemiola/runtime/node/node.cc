@@ -83,6 +83,14 @@ Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
   }
 }
 
+transfer::StateMachine& Node::transfer_with(NodeCore& core, uint64_t instance,
+                                            transfer::Options options) {
+  auto machine = std::make_unique<transfer::StateMachine>(self_, instance, options);
+  transfer_ = machine.get();
+  core.add(StateMachineId::transfer, std::move(machine));
+  return *transfer_;
+}
+
 void Node::record_with(NodeCore& core, record::RecordSabotage sabotage) {
   if (!recorder_) return;
   record::RecordStateMachine::Options options{.self = self_, .sabotage = sabotage};
@@ -215,23 +223,24 @@ void Node::prepare_saving_alone(const JobOver& over) {
   const auto self = std::ranges::find(members_, self_, &Member::node);
   if (has_lost_nodes) {
     worker.boundaries.write_alone = [this, &worker] {
-      write_checkpoint_alone(*checkpoints_, attachment_.flags.resume, worker.position,
-                             worker.records, worker.program, *setup_.events);
+      runtime::write_emergency_checkpoint(*checkpoints_, attachment_.flags.resume,
+                                          worker.checkpoints, worker.program.steps_done(),
+                                          *setup_.events);
     };
   } else if (code == ErrorCode::disputed && self != members_.end() &&
              is_side_of_dispute(*self, members_)) {
     worker.boundaries.write_alone = [this, &worker, member = *self] {
-      write_doubtful_checkpoint(*checkpoints_, member, worker.position, worker.records,
-                                worker.program, *setup_.events);
+      write_doubtful_checkpoint(*checkpoints_, member, worker.checkpoints,
+                                worker.program.steps_done(), *setup_.events);
     };
   }
 }
 
 void Node::watch_memory() {
   if (!declared().trains_tables() && !declared().has_exact_tables()) return;
-  const bool shares_machine = !attachment_.sending_store;
-  memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
-                  driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
+  memory_.emplace(
+      attachment_.spans_machines ? memory_limit(config_) : memory_limit_on_one_machine(config_),
+      driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
   // Under exact steps the nodes' shares are unequal, so only the leader can tell.
   if (attachment_.joins_later || !declared().trains_tables()) return;
   require_room_for_tables(config_, declared().specs(), declared().replication_factor(), nullptr,
@@ -244,9 +253,6 @@ void Node::enter_folder() {
   folder_.emplace(RunFolder::join(flags.run_folder, flags.run_id));
   flags.run_folder = folder_->path();
   link_checkpoints(config_, flags);
-  if (const auto& store = attachment_.sending_store) {
-    store->set_folders(flags.run_folder, checkpoint_folder(config_, flags));
-  }
 }
 
 void Node::open_run(bool joins_later) {
@@ -270,13 +276,7 @@ void Node::open_run(bool joins_later) {
   if (config_.checkpoint.every.never() || !setup_.config.writes_files || !allowed) return;
 
   CheckpointOptions options = config_.checkpoint;
-  // Limit the buffers, so that a node that is short of memory can still write its last checkpoint.
-  if (memory_) {
-    const uint64_t affordable = std::max<uint64_t>(memory_->limit() / 16 / options.buffer_bytes, 2);
-    options.buffers = static_cast<uint32_t>(std::min<uint64_t>(options.buffers, affordable));
-  }
   options.folder = checkpoint_folder(config_, flags);
-  options.simulated = driver_.simulated;
   options.first_number = flags.next_checkpoint;
   options.resumed = flags.resume.number;
   options.newest_at_resume = flags.resume.last;
@@ -289,32 +289,25 @@ void Node::open_run(bool joins_later) {
   manifest.data = data.examples;
   manifest.tables = stored_tables(data);
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
-  const auto& store = attachment_.sending_store;
   const auto announce = [this](const std::string& folder) {
     if (recorder_) recorder_->observe(CheckpointSaved{folder});
     setup_.events->emit(CheckpointSaved{folder});
   };
-  checkpoints_ = std::make_unique<Checkpoints>(std::move(options), std::move(manifest),
-                                               std::move(data), elapsed, log_to(*setup_.events),
-                                               store ? *store : disk(), announce);
+  checkpoints_ =
+      std::make_unique<Checkpoints>(std::move(options), std::move(manifest), std::move(data),
+                                    elapsed, log_to(*setup_.events), *attachment_.disk, announce);
 }
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
-  const std::vector<Member> before = std::exchange(members_, membership.members);
-  if (before.empty()) {
+  if (std::exchange(members_, membership.members).empty()) {
     joined_running_job_ = membership.begun;
     if (!driver_.simulated && !membership.begun)
       require_founders_checkpoint(membership.run, attachment_.flags);
     if (!driver_.simulated && adopt_checkpoint(config_, membership.run, attachment_.flags))
       open_run(membership.begun);
     if (resumed_) cluster.resume_from(resumed_->log());
+    if (joined_running_job_) transfer_->fetch_before_ready(kPositionPart);
   }
-  if (const auto& store = attachment_.sending_store) store->set_leader(membership.participant(0));
-  const auto stays = [&](const Member& member) {
-    return membership.has(member.node, member.instance);
-  };
-  if (membership.begun && checkpoints_)
-    checkpoints_->on_membership_change(std::ranges::all_of(before, stays));
   emergency_checkpoints_.release_tables();
   saver_.reset();
   NodeState::Storage storage{resumed_.get()};
@@ -323,9 +316,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
       const Flags& flags = attachment_.flags;
       // A node that does not see the checkpoints should let the job restart from the newest one.
       // But if it would reset the rows instead, even an old checkpoint is better.
-      const auto& store = attachment_.sending_store;
-      const bool accepts_outdated =
-          !store || !store->is_remote() || config_.cluster.allow_row_reset;
+      const bool accepts_outdated = !attachment_.spans_machines || config_.cluster.allow_row_reset;
       return std::make_unique<CheckpointRows>(
           checkpoint_folder(config_, flags),
           checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(),
@@ -348,7 +339,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
 void Node::configure_generation(NodeGeneration& generation, const Membership& membership) {
   const Flags& flags = attachment_.flags;
   const Faults& faults = flags.faults;
-  generation.number = membership.generation.value;
+  generation.number = membership.generation;
   generation.folder = flags.run_folder;
   generation.planned_workers = planned_workers_of(config_, flags);
   generation.cost = {
@@ -364,18 +355,20 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   generation.has_writer =
       (launchers == membership.members.end() ? membership.members[0] : *launchers).node == self_;
   generation.memory = memory_ ? &*memory_ : nullptr;
-  if (generation.exact_rows) set_memory_of(*generation.exact_rows, membership);
+  if (generation.exact_rows) set_memory_of(*generation.exact_rows);
+  generation.has_room_for = std::bind_front(&Node::has_room_for_copy, this);
+  generation.log = log_to(*setup_.events);
   generation.checkpoints = checkpoints_.get();
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
   generation.has_initial_values = !membership.begun && !resumed_;
   generation.joined_running_job = joined_running_job_;
-  generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
+  generation.resumed = joined_running_job_ ? nullptr : resumed_.get();
   if (setup_.config.saves_model && setup_.config.writes_files && !declared().tables().empty()) {
     const Description& description = declared().description();
-    const auto& store = attachment_.sending_store;
     saver_ = std::make_unique<ModelSaver>(
         flags.run_folder + "/model", manifest_of(config_, description), declared().job_data(),
-        generation.tables, description.known, store ? *store : disk());
+        mix(membership.generation.value, membership.members[0].instance),
+        generation.tables.place().self.value, description.known, *attachment_.disk);
     generation.saver = saver_.get();
   }
   const bool leads = generation.tables.place().self == NodeId{0};
@@ -384,14 +377,25 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   leaders_record_files_ = leads ? record_files_.get() : nullptr;
 }
 
+uint64_t Node::nodes_on_this_machine() const {
+  const uint64_t own = std::ranges::find(members_, self_, &Member::node)->domain.machine;
+  return static_cast<uint64_t>(
+      std::ranges::count(members_, own, [](const Member& other) { return other.domain.machine; }));
+}
+
 // Unless its limit is its own already, a node has an equal share of its machine's.
-void Node::set_memory_of(steps::HeldRows& rows, const Membership& membership) {
-  const uint64_t machine = membership.members[*membership.rank_of(self_)].domain.machine;
-  const auto nodes = std::ranges::count_if(
-      membership.members, [&](const Member& other) { return other.domain.machine == machine; });
-  const bool is_own = config_.cluster.memory_mb > 0 || !attachment_.sending_store;
-  rows.memory_limit = memory_->limit() / (is_own ? 1 : static_cast<uint64_t>(nodes));
+void Node::set_memory_of(steps::HeldRows& rows) {
+  const bool is_own = config_.cluster.memory_mb > 0 || !attachment_.spans_machines;
+  rows.memory_limit = memory_->limit() / (is_own ? 1 : nodes_on_this_machine());
   rows.room = room_for_exact_rows(rows, *memory_, {});
+}
+
+// A copy may take half of the spare memory. With tables, all nodes of a machine make theirs at
+// once.
+bool Node::has_room_for_copy(uint64_t bytes) const {
+  if (driver_.simulated) return bytes <= memory_limit(config_) / 4;
+  const uint64_t copies = declared().tables().empty() ? 1 : nodes_on_this_machine();
+  return 2 * bytes <= spare_memory(memory_limit(config_), copies);
 }
 
 RunReport& Node::report() {
@@ -407,7 +411,7 @@ RunReport& Node::report() {
             {faulty.machine, fmt::format("node {} has computed wrongly", faulty.node)});
     }
     summary.other_bits = workers_[0]->program.other_bits;
-    if (checkpoints_) summary.checkpoints = checkpoints_->totals();
+    if (checkpoints_) summary.checkpoints = checkpoints_->state().totals;
   };
   const bool continues = attachment_.flags.resume || !members_.empty();
   report_ = std::make_unique<RunReport>(setup_, attachment_.flags, declared(), driver_.simulated,
@@ -451,7 +455,6 @@ JobOver Node::outcome(JobOver over) const {
 }
 
 void Node::conclude(const JobOver& over) {
-  if (checkpoints_) checkpoints_->finish(over.ok);
   if (over.left || over.fenced || !report_ || state_->concluded() != Concluded::not_yet) return;
   if (RecordFiles* files = leaders_record_files_; files && !over.ok) {
     recorder_->measure(recorder_->now(), true);

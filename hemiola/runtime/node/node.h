@@ -25,7 +25,7 @@
 #include "hemiola/runtime/node/node_state.h"
 #include "hemiola/runtime/worker.h"
 #include "hemiola/storage/model_saver.h"
-#include "hemiola/transfer/sending_store.h"
+#include "hemiola/transfer/state_machine.h"
 #include "hemiola/unstable/storage/run_folder.h"
 
 namespace hemiola::runtime {
@@ -52,8 +52,8 @@ class Node {
     // If the first membership names another run, that one takes precedence.
     Flags flags;
     bool joins_later = false;  // this node joins a job that has already begun
-    // Sends files to the leader's machine; null if all nodes run on this one.
-    std::shared_ptr<SendingStore> sending_store = nullptr;
+    bool spans_machines = false;
+    const FileStore* disk = &hemiola::disk();  // for checkpoints and models
     std::function<void()> before_summary = {};
     // Tables above their share of this are redistributed during training instead of before it.
     size_t large_bytes = TableOptions{}.large_bytes;
@@ -66,7 +66,9 @@ class Node {
   // `setup` must outlive this.
   Node(const NodeSetup& setup, NodeId self, Driver driver);
 
-  // Call it before the event loop handles its first event.
+  // Call these two before the event loop handles its first event.
+  transfer::StateMachine& transfer_with(NodeCore& core, uint64_t instance,
+                                        transfer::Options options = {});
   void record_with(NodeCore& core, record::RecordSabotage sabotage = {});
   record::NodeRecorder* recorder() { return recorder_ ? &*recorder_ : nullptr; }
 
@@ -83,7 +85,7 @@ class Node {
 
   // Amends the cluster's verdict: once the results are on disk, no later failure fails the run.
   JobOver outcome(JobOver over) const;
-  // Waits for the last checkpoint, and publishes the results if this node has them.
+  // Publishes the results if this node has them.
   void conclude(const JobOver& over);
   // Makes every further call from the programs into Hemiola throw, with ErrorCode::job_over if the
   // job has finished.
@@ -101,7 +103,9 @@ class Node {
   void open_run(bool joins_later);
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
   void configure_generation(NodeGeneration& generation, const Membership& membership);
-  void set_memory_of(steps::HeldRows& rows, const Membership& membership);
+  uint64_t nodes_on_this_machine() const;
+  void set_memory_of(steps::HeldRows& rows);
+  bool has_room_for_copy(uint64_t bytes) const;
   RunReport& report();
 
   const NodeSetup& setup_;
@@ -109,6 +113,7 @@ class Node {
   const NodeId self_;
   const Driver driver_;
   std::optional<record::NodeRecorder> recorder_;
+  transfer::StateMachine* transfer_ = nullptr;  // the NodeCore owns it
   std::vector<std::unique_ptr<Worker>> workers_;
   std::atomic<uint32_t> workers_ready_ = 0;  // how many have made their declarations
   std::atomic<bool> has_reported_ready_ = false;

@@ -155,8 +155,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
       replicas_.get();
   generation_->steps = steps_.get();
   if (steps_ && steps_->rows) generation_->exact_rows = &*steps_->rows;
-  generation_->leader = membership.members[0];
-  generation_->self = membership.members[place.self.value];
+  generation_->members = membership.members;
   finished_totals_.resize(config_.cluster.workers);
   generation_->earlier_totals = std::exchange(finished_totals_, {});
   generation_->concluded = concluded_;
@@ -201,13 +200,13 @@ void NodeState::start_steps(const Resumed* resumed) {
                               bytes_of_tables(declared_.specs(), manifest)});
   }
   if (!resumed) return;
-  steps_->starts_from_saved_model = resumed->checkpoint.manifest().sequence == 0;
-  if (steps_->starts_from_saved_model) return restore_borrowed(resumed->checkpoint, declared_);
-  StoredProgramState stored = *resumed->checkpoint.program_state();
+  if (resumed->checkpoint.manifest().sequence == 0)
+    return restore_borrowed(resumed->checkpoint, declared_);
+  const Snapshot stored = resumed->checkpoint.program_state();
   steps_->open = decode_state_note(stored.note).open;
-  if (steps_->accumulator.is_compressed() && !stored.grid.empty())
-    steps_->accumulator.grid().load(stored.grid.span());
-  steps_->snapshot = {std::move(stored.bytes), std::move(stored.note)};
+  const Bytes grid = stored.content_of(kGridPart);
+  if (steps_->accumulator.is_compressed() && !grid.empty())
+    steps_->accumulator.grid().load(grid.span());
 }
 
 void NodeState::make_steps(NodeCore& core, const Membership& membership,

@@ -26,7 +26,7 @@ class ProgressReporter {
     if (steady_now() < next_report_) return;
     next_report_ = steady_now() + kInterval;
     link.report_progress(
-        fleet::as_text(fleet::encode_message(fleet::JobProgress{live, wants_bar, machines_})));
+        as_text(fleet::encode_message(fleet::JobProgress{live, wants_bar, machines_})));
   }
 
  private:

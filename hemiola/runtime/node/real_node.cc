@@ -25,7 +25,6 @@
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/runtime/node/watched_cluster.h"
 #include "hemiola/transfer/node_file_exchange.h"
-#include "hemiola/transfer/state_machine.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 #include "hemiola/unstable/io/untrusted.h"
@@ -206,8 +205,7 @@ void RealNode::connect() {
     if (supervisor_) supervisor_->report_standby(reason);
   };
   core->add(StateMachineId::cluster, std::move(watched));
-  core->add(StateMachineId::files,
-            std::make_unique<FileStateMachine>(place_.self, cluster.instance));
+  transfer::StateMachine& transfers = node_->transfer_with(*core, cluster.instance);
   node_->record_with(*core);
 
   require_file_descriptors(config);
@@ -233,31 +231,19 @@ void RealNode::connect() {
       });
   if (is_alone()) return;
 
-  const CallRunner run_call = [this](Call& call) { driver_->call(call); };
-  sending_store_ = std::make_shared<SendingStore>(run_call, place_.self, cluster.instance);
-  exchange_ = std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(),
-                                                 place_.joins_later);
+  exchange_ = std::make_shared<NodeFileExchange>(driver_->background_port(), place_.self,
+                                                 config.max_nodes(), place_.joins_later);
+  transfers.locate(std::string(NodeFileExchange::kPrefix),
+                   std::bind_front(&NodeFileExchange::locate, exchange_));
   if (spans_machines() && place_.self.value == 0 && place_.precedes_job)
-    offer_.emplace(setup_.flags);
+    transfers.hold(kResumedSnapshot, snapshot_to_resume(setup_.flags));
 }
 
 void RealNode::on_first_training() {
-  {
-    const std::lock_guard lock(mutex_);
-    if (offer_) offer_->withdraw();
-  }
   const Faults& faults = setup_.flags.faults;
   if (faults.kill_after > 0 && faults.killed_node == place_.self.value && !place_.joins_later) {
     kill_timer_.emplace(faults.kill_after);
   }
-}
-
-void RealNode::serve_files() {
-  const CallRunner run_call = [this](Call& call) { driver_->call(call); };
-  const PathResolver data = [this](const std::string& name) { return exchange_->locate(name); };
-  FileServer(run_call, offer_ ? offer_->with_run_files(data) : data,
-             [this](const std::string& name) { return sending_store_->local_path_of(name); })
-      .serve();
 }
 
 void RealNode::start_loop() {
@@ -292,7 +278,6 @@ void RealNode::run_loop() {
     const std::stop_callback stop(setup_.config.stop,
                                   [&] { driver_->post_event(LeaveAsked{true}); });
     const std::stop_callback cancel(setup_.config.cancel, [&] { driver_->stop("cancelled"); });
-    if (!is_alone()) driver_->run_in_background([this] { serve_files(); });
     over = driver_->run();
   } catch (const std::exception& error) {
     over = {.reason = exception_text(error), .code = code_of(error)};
@@ -319,7 +304,6 @@ void RealNode::run_loop() {
 // REQUIRES: mutex_ is held.
 void RealNode::end(const JobOver& over) {
   over_ = over;
-  offer_.reset();
   if (supervisor_) {
     supervisor_->expected_code = cluster_->expected_code();
     supervisor_->report(over);
@@ -331,12 +315,16 @@ void RealNode::end(const JobOver& over) {
 // A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
 void RealNode::locate_run() {
   if (located_run_) return;
-  const bool asks = place_.precedes_job && place_.self.value > 0 && spans_machines();
-  located_run_ =
-      asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
-           : RemoteRun{setup_.flags};
+  located_run_ = {setup_.flags};
+  if (!place_.precedes_job || place_.self.value == 0 || !spans_machines() || has_job_begun())
+    return;
+  const bool knows_others = setup_.engine().survives();
+  located_run_ = fetch_run(
+      setup_.engine(), setup_.flags,
+      knows_others ? cluster_->wait_for_store(ended_.get_token()).members : std::vector<Member>(),
+      driver_->background_port());
   const ResumeFlags& resume = located_run_->flags.resume;
-  if (asks && resume && !sees_checkpoint(resume) && !has_job_begun())
+  if (resume && !sees_checkpoint(resume) && !has_job_begun())
     throw Error("node 0 was lost before it had sent the checkpoint", ErrorCode::state_lost);
 }
 
@@ -380,7 +368,7 @@ void RealNode::on_ready(const std::exception* failure) {
     node_->attach(*core_, *cluster_,
                   {.flags = located_run_->flags,
                    .joins_later = joins_later,
-                   .sending_store = spans_machines() ? sending_store_ : nullptr,
+                   .spans_machines = spans_machines(),
                    .host = {std::bind_front(&net::ThreadPool::run,
                                             std::make_shared<net::ThreadPool>(usable_cores())),
                             is_alone() ? nullptr : std::make_shared<net::MemoryFile>()},

@@ -18,7 +18,7 @@
 #include "hemiola/run.h"
 #include "hemiola/runtime/node/node.h"
 #include "hemiola/runtime/node/progress_reporter.h"
-#include "hemiola/runtime/node/run_offer.h"
+#include "hemiola/runtime/node/remote_resume.h"
 
 namespace hemiola {
 class MembershipStore;
@@ -54,7 +54,6 @@ class RealNode {
   void install_signal_handlers();
   void connect();
   void on_first_training();
-  void serve_files();
   void start_loop();
   void run_loop();
   // Ends the process if its program does not notice in time that the job is over for this node.
@@ -88,10 +87,7 @@ class RealNode {
   WatchedCluster* cluster_ = nullptr;
   // Null unless the job survives failures.
   std::unique_ptr<MembershipStore> membership_store_;
-  std::shared_ptr<SendingStore> sending_store_;
   std::shared_ptr<NodeFileExchange> exchange_;
-  // Only on node 0.
-  std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
   bool has_trained_ = false;  // on_first_training() was called; used only by the first worker
   std::optional<KillTimer> kill_timer_;

@@ -54,6 +54,7 @@ SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> w
     options.cluster.job_summary += node_.declared().text();
     options.cluster.state_machines = node_.declared().state_machines();
     auto cluster = std::make_unique<StoppableCluster>(options.cluster, setup.config.stop);
+    node_.transfer_with(*core_, options.cluster.instance, options.transfer);
     node_.attach(*core_, *cluster, std::move(options.attachment));
     core_->add(StateMachineId::cluster, std::move(cluster));
     node_.record_with(*core_, options.record_sabotage);

@@ -20,6 +20,7 @@ class SimulatedNode {
     std::function<Instant()> now = {};
     record::RecordSabotage record_sabotage = {};
     Node::Attachment attachment = {};
+    transfer::Options transfer = {};
   };
 
   // Runs `work` in each worker up to the end of its declarations, and rethrows its exceptions.

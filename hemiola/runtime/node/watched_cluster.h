@@ -44,14 +44,11 @@ class WatchedCluster final : public ClusterStateMachine {
   void report_stall(const std::string& line, Outbox& out) override;
   void abandon_program(const JobOver& over) override;
   void update_replacement_time();
-  void update_busy_allowance();
 
   const uint32_t min_nodes_;
   EventStream& events_;
   double start_seconds_ = 0;
   std::vector<Member> current_members_;
-  // In bytes. Each 8 MiB allow one more second of silence.
-  uint64_t largest_position_ = 0;
   std::mutex stored_mutex_;
   std::condition_variable_any stored_changed_;
   std::optional<Membership> stored_;

@@ -63,7 +63,7 @@ EpochRecord get_record(Reader& in) {
 
 }  // namespace
 
-std::string encode_position(const Position& position) {
+Bytes encode_position(const Position& position) {
   Writer out;
   out.put(position.epoch.has_value());
   if (const auto& epoch = position.epoch) {
@@ -79,12 +79,11 @@ std::string encode_position(const Position& position) {
   put_results(out, position.in_epoch);
   for (const EpochRecord& record : position.records) put_record(out, record);
   if (position.pending) put_record(out, *position.pending);  // its number is 0
-  const Bytes bytes = std::move(out).take();
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return std::move(out).take();
 }
 
-Position decode_position(const std::string& bytes) {
-  Reader in(std::as_bytes(std::span(bytes)));
+Position decode_position(const Bytes& bytes) {
+  Reader in(bytes);
   Position position;
   if (in.get<bool>()) {
     position.epoch = {in.get<uint32_t>(), in.get<uint32_t>(), in.get<bool>(), get_variables(in)};

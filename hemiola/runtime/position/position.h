@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/memory/bytes.h"
 #include "hemiola/events.h"
 
 namespace hemiola::runtime {
@@ -48,8 +49,8 @@ struct Position {
   bool is_in_epoch() const { return epoch && !epoch->has_ended; }
 };
 
-std::string encode_position(const Position& position);
+Bytes encode_position(const Position& position);
 // Throws Error if the bytes are damaged.
-Position decode_position(const std::string& bytes);
+Position decode_position(const Bytes& bytes);
 
 }  // namespace hemiola::runtime

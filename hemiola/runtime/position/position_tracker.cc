@@ -16,14 +16,14 @@ uint64_t bytes_to_keep(const std::vector<double>& values) {
 
 }  // namespace
 
-void PositionTracker::start(const ProgressLog& log, bool joins) {
+void PositionTracker::start(const ProgressLog& log, const Bytes& target, bool joins) {
   pass_ = log.pass();
   seconds_ = log.last_pass_ended();
   joins_ = joins;
-  if (!log.position().empty()) target_ = decode_position(log.position());
+  if (!target.empty()) target_ = decode_position(target);
 }
 
-std::string PositionTracker::encode() const {
+Bytes PositionTracker::encode() const {
   Position position = here_;
   position.records.assign(records_.all().begin(), records_.all().end());
   position.pending = records_.pending();

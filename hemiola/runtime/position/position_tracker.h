@@ -23,8 +23,8 @@ class PositionTracker {
   PositionTracker(const Variables& variables, EpochRecords& records)
       : variables_(variables), records_(records) {}
 
-  // Takes the pass from the log, and the target if the process `joins` or resumes.
-  void start(const ProgressLog& log, bool joins);
+  // Takes the pass from the log, and the `target` unless it is empty.
+  void start(const ProgressLog& log, const Bytes& target, bool joins);
 
   uint32_t pass() const { return pass_; }      // of the next collective operation
   double seconds() const { return seconds_; }  // at the end of the last one
@@ -32,7 +32,7 @@ class PositionTracker {
 
   // The latest boundary, without its records. It has a loop only while that loop has boundaries.
   const Position& here() const { return here_; }
-  std::string encode() const;
+  Bytes encode() const;
   const Position::Epoch* epoch() const { return here_.is_in_epoch() ? &*here_.epoch : nullptr; }
   bool has_boundary_ahead() const { return epoch() || (here_.loop && !here_.loop->has_ended()); }
   // Why a loop that begins now has no boundaries. Empty if it has.

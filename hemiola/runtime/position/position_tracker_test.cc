@@ -90,12 +90,11 @@ TEST_F(OnTheWay, A_program_that_cannot_reach_the_position_is_refused) {
 }
 
 TEST_F(OnTheWay, A_truncated_position_is_refused) {
-  const Manifest manifest =
-      read_manifest(checkpoints_in(folder_.path("run/checkpoints")).at(0).path);
-  const std::string& bytes = manifest.progress_log->position();
-  EXPECT_EQ(encode_position(decode_position(bytes)), bytes);
+  const Bytes bytes = Bytes::copy_of(
+      text_in(checkpoints_in(folder_.path("run/checkpoints")).at(0).path + "/position.bin"));
+  EXPECT_EQ(as_text(encode_position(decode_position(bytes))), as_text(bytes));
   for (size_t n = 0; n < bytes.size(); ++n)
-    EXPECT_THROW(decode_position(bytes.substr(0, n)), Error) << n;
+    EXPECT_THROW(decode_position(bytes.slice(0, n)), Error) << n;
 }
 
 TEST(PositionTracker, A_checkpoint_of_a_program_without_epochs_is_refused_by_one_with_epochs) {

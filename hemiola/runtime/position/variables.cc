@@ -11,9 +11,7 @@
 namespace hemiola::runtime {
 
 Variables::Variable Variables::in_place(const std::string& name, std::span<std::byte> bytes) {
-  const auto save = [bytes] {
-    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  };
+  const auto save = [bytes] { return as_text(bytes); };
   const auto load = [name, bytes](std::string_view saved) {
     if (saved.size() != bytes.size()) {
       throw Error(
@@ -33,17 +31,11 @@ void Variables::add(const std::string& name, Variable variable) {
 }
 
 SavedVariables Variables::save() const {
-  constexpr size_t kMaxStateBytes = 256 << 20;  // it travels in single messages
   SavedVariables saved;
-  size_t bytes = 0;
   for (const auto& [name, variable] : variables_) {
     saved[name] = std::make_shared<const std::string>(variable.save());
-    if ((bytes += saved[name]->size()) > kMaxStateBytes) {
-      throw Error(fmt::format(
-          "with `{}` the encoded state has {} MB, but the limit is 256 MB; keep large arrays in a "
-          "table, or with PyTorch pass them to join() in `state`",
-          name, bytes >> 20));
-    }
+    if (saved[name]->size() > UINT32_MAX)
+      throw Error(fmt::format("state `{}` has over 4 GB; register its parts separately", name));
   }
   return saved;
 }

@@ -42,7 +42,7 @@ steps::Arrival Arrivals::arrival(uint64_t generation, Instant now) const {
 
 bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   using Answer = steps::Arrive::Answer;
-  const std::tuple here(generation.node.number, position_.pass(), model_.steps_done());
+  const std::tuple here(generation.node.number.value, position_.pass(), model_.steps_done());
   if (!model_.exists() || std::exchange(met_at_, here) == here) return true;
   generation.finish_if_concluded();
   replicas_.end_exchanges(generation);  // or others could wait for this worker in a round
@@ -50,22 +50,15 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   if (!compared_after_) compared_after_ = model_.steps_done();
   Duration loading;
   steps::Arrive arrive;
-  arrive.arrival = arrival(generation.node.number, generation.port.peek_time());
+  arrive.arrival = arrival(generation.node.number.value, generation.port.peek_time());
   arrive.arrival.wants_pause = wants_pause;
   for (call_steps(generation, arrive); arrive.answer != Answer::proceed;
        call_steps(generation, arrive)) {
-    if (arrive.answer == Answer::committed) return false;
-    if (arrive.answer == Answer::load_state) {
-      const Instant start = generation.port.peek_time();
-      model_.declared().load(arrive.snapshot->state.span());
-      loading = generation.port.peek_time() - start;
+    if (arrive.answer == Answer::committed) return model_.release(generation), false;
+    if (arrive.answer == Answer::save_state) {
+      model_.offer(generation);
     } else {
-      ProgramState state = model_.state();
-      steps::GiveState give;
-      give.parts = std::move(state.parts);
-      give.parts.push_back(state.grid.span());
-      give.note = std::move(state.note);
-      call_steps(generation, give);
+      loading = model_.replace_with(generation, arrive.offer);
     }
   }
   for (const Conviction& one : arrive.convictions) {  // an interrupted verdict may be repeated
@@ -76,7 +69,8 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
     const double budget = generation.node.steps->options.tuning.repair_budget;
     next_repair_ = generation.port.peek_time() + seconds(cost / budget);
   }
-  on_proceed(arrive.arrival, generation.node.number);
+  on_proceed(arrive.arrival, generation.node.number.value);
+  model_.release(generation);
   return true;
 }
 

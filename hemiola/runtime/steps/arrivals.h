@@ -19,8 +19,8 @@ class Arrivals {
   Arrivals(const PositionTracker& position, ProgramModel& model, BorrowedReplicas& replicas)
       : position_(position), model_(model), replicas_(replicas) {}
 
-  // Announces the current step or collective operation, once in each generation, and gives or loads
-  // the state if asked to. Returns false at a step that is committed already.
+  // Announces the current step or collective operation, once in each generation, and offers or
+  // loads the state if asked to. Returns false at a step that is committed already.
   bool meet(WorkerGeneration& generation, bool wants_pause = false);
   void repair_models_next() { next_ = Check::repair, next_repair_ = {}; }     // whatever it costs
   void compare_models_next() { next_ = std::max(next_, Check::comparison); }  // if it has stepped

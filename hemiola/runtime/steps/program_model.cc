@@ -6,13 +6,17 @@
 #include <fstream>
 #include <utility>
 
+#include "hemiola/core/error_of.h"
 #include "hemiola/core/random.h"
+#include "hemiola/runtime/files/checkpoint_restore.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::runtime {
 namespace {
+
+constexpr const char* kOfferedState = "state";
 
 // Libraries choose their kernels by the processor's make, instruction sets and caches.
 uint64_t hash_of_processor() {
@@ -52,11 +56,63 @@ ProgramModel::ProgramModel(const BorrowedReplicas& replicas, Variables& variable
 
 void ProgramModel::fetch(WorkerGeneration& generation) {
   node_ = generation.node.steps;
-  steps::FetchState fetch;
-  call_steps(generation, fetch);
-  fetched_ = std::move(fetch.snapshot);
-  if (node_->starts_from_saved_model && model_.averaged.copy_to_model)
+  steps::AwaitState await;
+  for (call_steps(generation, await); await.offer; call_steps(generation, await))
+    fetched_ = fetch_offered(generation, *std::exchange(await.offer, std::nullopt));
+  const Resumed* resumed = generation.node.resumed;
+  if (resumed && resumed->checkpoint.manifest().sequence > 0) {
+    fetched_ = resumed->checkpoint.program_state();
+  } else if (resumed && model_.averaged.copy_to_model) {
     model_.averaged.copy_to_model();
+  }
+}
+
+// A borrowed snapshot lasts only for its generation, so then a transfer has to begin anew.
+void ProgramModel::offer(WorkerGeneration& generation) {
+  uint64_t id = copy_on_offer_;
+  if (id == 0) {
+    Snapshot own = snapshot();
+    const Member& self = generation.node.self();
+    own.id = id = mix(self.node.value, self.instance, ++offers_);
+    if (generation.node.has_room_for(own.borrowed_bytes())) own.detach();
+    const bool is_copy = own.borrowed_bytes() == 0;
+    uses_transfer_ = true;
+    transfer::hold(generation.port, kOfferedState, std::move(own));
+    if (is_copy) copy_on_offer_ = id;
+  }
+  steps::OfferState call(id);
+  call_steps(generation, call);
+}
+
+std::optional<Snapshot> ProgramModel::fetch_offered(WorkerGeneration& generation,
+                                                    const steps::StateOffer& offer) {
+  const std::vector<Member>& members = generation.node.members;
+  transfer::Wanted wanted{kOfferedState, offer.snapshot, {members.at(offer.donor.value).node}};
+  for (const NodeId receiver : offer.to) wanted.relays.push_back(members.at(receiver.value));
+  uses_transfer_ = true;
+  copy_on_offer_ = 0;
+  const Instant start = generation.port.now();
+  Snapshot fetched;
+  const auto is_dropped = error_of(
+      [&] { fetched = transfer::fetch(generation.port, wanted, transfer::Fetch::Into::memory); });
+  generation.idle = generation.idle + (generation.port.now() - start);
+  if (is_dropped) return std::nullopt;
+  steps::AcceptState accept(fetched.content_of(kGridPart));
+  call_steps(generation, accept);
+  return fetched;
+}
+
+Duration ProgramModel::replace_with(WorkerGeneration& generation, const steps::StateOffer& offer) {
+  const auto fetched = fetch_offered(generation, offer);
+  const Instant start = generation.port.peek_time();
+  if (fetched) model_.load(fetched->content_of(model_.state_file).span());
+  return generation.port.peek_time() - start;
+}
+
+void ProgramModel::release(WorkerGeneration& generation) {
+  copy_on_offer_ = 0;
+  if (uses_transfer_) transfer::release(generation.port, kOfferedState);
+  uses_transfer_ = false;
 }
 
 // An emergency checkpoint already has the changes that the program makes between the start of a
@@ -64,7 +120,7 @@ void ProgramModel::fetch(WorkerGeneration& generation) {
 void ProgramModel::load(bool continues_loop) {
   if (!fetched_) return;
   StateNote note = decode_state_note(fetched_->note);
-  model_.load(fetched_->state.span());
+  model_.load(fetched_->content_of(fetched_->parts.at(0).name).span());
   outcome_ = std::move(note.last_step);
   if (!note.is_in_step || !continues_loop) fetched_.reset();
 }
@@ -84,34 +140,29 @@ void ProgramModel::end_step(steps::StepOutcome outcome) {
   ++steps_done_;
 }
 
-ProgramState ProgramModel::state() const {
+Snapshot ProgramModel::snapshot() const {
   const bool is_behind = steps_done_ < node_->open.step;
   steps::OpenStep open = is_behind ? node_->previous : node_->open;
   const steps::RoundingGrid& grid = node_->accumulator.grid();
   if (is_local()) open.step = steps_done_;
   const StateNote note{digest_of(model_, model_.identity), std::move(open),
                        micro_batches_ > 0 || fetched_, outcome_};
-  return {model_.state_file, model_.save(), encode_as_text(note),
-          is_behind ? grid.state_before_commit() : grid.state()};
+  std::vector<Bytes> pieces;
+  for (const auto piece : model_.save())
+    pieces.push_back(Bytes::borrow(piece, model_.owner_of ? model_.owner_of(piece) : nullptr));
+  Snapshot own{0, encode_as_text(note), {Part::in_memory(model_.state_file, std::move(pieces))}};
+  if (const Bytes& units = is_behind ? grid.state_before_commit() : grid.state(); !units.empty())
+    own.parts.push_back(Part::in_memory(kGridPart, {units}));
+  return own;
 }
 
-ProgramState ProgramModel::state_for_checkpoint() {
-  if (set_aside_) {
-    return {model_.state_file,
-            {set_aside_->parts.begin(), set_aside_->parts.end()},
-            set_aside_->note,
-            set_aside_->grid};
-  }
+Snapshot ProgramModel::snapshot_for_checkpoint() {
+  if (set_aside_) return *set_aside_;
   require_finite();
-  return state();
+  return snapshot();
 }
 
-void ProgramModel::set_aside() {
-  const ProgramState now = state_for_checkpoint();
-  Copy copy{{}, now.note, now.grid};
-  for (const auto& part : now.parts) copy.parts.emplace_back(part.begin(), part.end());
-  set_aside_ = std::move(copy);
-}
+void ProgramModel::set_aside() { set_aside_.emplace(snapshot_for_checkpoint()).detach(); }
 
 uint64_t ProgramModel::hash() const {
   if (model_.hash) return model_.hash();

@@ -10,7 +10,7 @@
 #include "hemiola/runtime/rows/borrowed_replicas.h"
 #include "hemiola/steps/calls.h"
 #include "hemiola/steps/node_steps.h"
-#include "hemiola/storage/program_state.h"
+#include "hemiola/storage/snapshot_parts.h"
 
 namespace hemiola::runtime {
 
@@ -38,9 +38,13 @@ class ProgramModel {
   // A new process fetches the state from a node or a checkpoint, and loads it at its target.
   void fetch(WorkerGeneration& generation);
   void load(bool continues_loop);
-  ProgramState state() const;
+  // For the two answers to Arrive. The snapshot is held until release(), over generations.
+  void offer(WorkerGeneration& generation);
+  // Returns the time that loading has taken.
+  Duration replace_with(WorkerGeneration& generation, const steps::StateOffer& offer);
+  void release(WorkerGeneration& generation);
   // The state that was set aside, or else the current one. Throws Error unless it is finite.
-  ProgramState state_for_checkpoint();
+  Snapshot snapshot_for_checkpoint();
   void set_aside();
   void drop_state_set_aside() { set_aside_.reset(); }
 
@@ -61,12 +65,10 @@ class ProgramModel {
   void note_finite() { finite_after_ = steps_done_; }
 
  private:
-  struct Copy {
-    std::vector<std::vector<std::byte>> parts;
-    std::string note;
-    Bytes grid;
-  };
-
+  Snapshot snapshot() const;
+  // Returns nothing if the donor has dropped it, which is followed by a new generation.
+  std::optional<Snapshot> fetch_offered(WorkerGeneration& generation,
+                                        const steps::StateOffer& offer);
   // What the engine itself can see: a result of the last step, or the averaged values.
   std::string name_of_non_finite_input() const;
   std::string name_of_non_finite() const;
@@ -80,9 +82,10 @@ class ProgramModel {
   steps::Exponent first_exponent_ = steps::kAllZero;  // of the run's first gradient that has one
   uint32_t micro_batches_ = 0;
   steps::StepOutcome outcome_;
-  std::optional<steps::Snapshot> fetched_;
-  std::optional<Copy> set_aside_;
-  std::optional<uint64_t> finite_after_;  // steps_done() when the model was last found finite
+  std::optional<Snapshot> fetched_, set_aside_;
+  bool uses_transfer_ = false;
+  uint64_t offers_ = 0, copy_on_offer_ = 0;  // a count, and an id unless it is 0
+  std::optional<uint64_t> finite_after_;     // steps_done() when the model was last found finite
 };
 
 }  // namespace hemiola::runtime

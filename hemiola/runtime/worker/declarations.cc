@@ -10,7 +10,7 @@
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/runtime/steps/state_note.h"
-#include "hemiola/storage/program_state.h"
+#include "hemiola/storage/snapshot_parts.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/io/untrusted.h"
 

@@ -88,8 +88,8 @@ class Declarations {
   bool averages_tables() const {
     return config_.sync.averages() && !borrows_replicas() && !tables_.empty();
   }
-  // For ClusterOptions::state_machines: the tables', and that of the replicas if there are any.
-  uint32_t state_machines() const { return borrows_replicas() || averages_tables() ? 2 : 1; }
+  // For ClusterOptions::state_machines: those of tables, transfers and any replicas.
+  uint32_t state_machines() const { return borrows_replicas() || averages_tables() ? 3 : 2; }
   // If so, the rows belong to the steps (steps/rows/), and the node's TableSet is empty.
   bool has_exact_tables() const { return exact_steps_ && !tables_.empty(); }
   // If not, the node's TableSet serves only for saving and barriers.

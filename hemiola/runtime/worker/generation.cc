@@ -47,17 +47,13 @@ void WorkerGeneration::begin() {
 // loop over blocks seeds them with its own number, but a program need not have such loops.
 void WorkerGeneration::reseed_samplers() {
   constexpr uint32_t kAboveAllLoops = 1U << 31;
-  state->begin_pass(kAboveAllLoops | static_cast<uint32_t>(mix(log().pass(), node.number)));
+  state->begin_pass(kAboveAllLoops | static_cast<uint32_t>(mix(log().pass(), node.number.value)));
 }
 
 // One checkpoint is chosen for all nodes, so this is only a last defence.
 void WorkerGeneration::require_same_start() const {
   if (!node.first_pass || *node.first_pass == log().pass()) return;
-  const Position other = decode_position(log().position());
-  throw Error(
-      fmt::format("not all nodes resume from the same checkpoint: this one is at the end of epoch "
-                  "{}, another at the end of epoch {}; run the job again with --resume",
-                  node.first_epoch, other.records.size() - other.is_in_epoch()));
+  throw Error("not all nodes resume from the same checkpoint; run the job again with --resume");
 }
 
 // Sparse tables may grow at any time, so they are always checked. A node's share of dense tables

@@ -16,6 +16,7 @@
 #include "hemiola/runtime/rows/shared_state.h"
 #include "hemiola/runtime/worker/metered_worker.h"
 #include "hemiola/storage/checkpoint.h"
+#include "hemiola/storage/shard.h"
 
 namespace hemiola {
 class ModelSaver;
@@ -29,6 +30,7 @@ namespace hemiola::runtime {
 
 class MemoryWatch;
 class RunReport;
+struct Resumed;
 
 // A node's measurements outside of its workers, since it started.
 struct NodeCounters {
@@ -45,8 +47,8 @@ struct NodeGeneration {
   ReplicaSet* borrowed_replicas = nullptr;
   steps::NodeSteps* steps = nullptr;
   steps::HeldRows* exact_rows = nullptr;  // those of `steps`, if it has any
-  uint64_t number = 0;
-  Member self = {}, leader = {};
+  Generation number = {};
+  std::vector<Member> members = {};
   bool has_writer = false;  // see Run::is_writer()
   std::string folder = {};
   uint32_t planned_workers = 1;
@@ -58,16 +60,20 @@ struct NodeGeneration {
   ModelSaver* saver = nullptr;                             // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;                      // likewise
   MemoryWatch* memory = nullptr;  // set if the job trains tables, in whichever way
+  std::function<bool(uint64_t bytes)> has_room_for = {};  // the copy of a snapshot
+  Checkpoints::Log log = {};                              // on any node
+  const Resumed* resumed = nullptr;  // null if this process has joined the running job
 
   // The pass at which the job starts or resumes, unless work had begun before this generation.
   std::optional<uint32_t> first_pass = {};
-  uint32_t first_epoch = 0;
   // The job begins in this generation, and not from a checkpoint or a saved model.
   bool has_initial_values = false;
   bool joined_running_job = false;                // this process, in this or an earlier generation
   Concluded concluded = Concluded::not_yet;       // written by the node's first worker
   std::vector<WorkerTotals> earlier_totals = {};  // by local worker, of earlier generations
   std::atomic<uint64_t> examples_done{0};
+
+  const Member& self() const { return members[tables.place().self.value]; }
 };
 
 // One worker's connection to the job. Its WorkerSlot gives it to one thread at a time.
@@ -112,9 +118,6 @@ class WorkerGeneration {
   std::vector<double> sum(std::vector<double> values);
   bool any(bool own) { return sum({own ? 1.0 : 0.0})[0] > 0; }
   std::vector<uint32_t> all_gather(const std::vector<uint32_t>& own);
-  Checkpoints::Sum sum_function() {
-    return [this](std::vector<double> values) { return sum(std::move(values)); };
-  }
   // A sum that closes the current pass, unless the scheduler has withheld blocks.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
   // Whether the job was asked to stop. Every sum updates this, so all workers learn it together.
@@ -160,7 +163,7 @@ class WorkerGeneration {
   bool model_is_evaluated = false;
 
   // See CheckpointWriter::keep_start_of_pass().
-  std::optional<Checkpoints::Contents> start_of_pass;
+  std::optional<Snapshot> start_of_pass;
 
  private:
   void reseed_samplers();

@@ -34,7 +34,7 @@ Fingerprints as_fingerprints(const auto& numbers) {
 // Collective. Whether more machines agree with the leader than have members that do not.
 bool has_majority(WorkerGeneration& generation, bool agrees, bool is_newcomer) {
   const auto machines = [&](bool counts) {
-    const auto own = static_cast<uint32_t>(generation.node.self.domain.machine);
+    const auto own = static_cast<uint32_t>(generation.node.self().domain.machine);
     const auto all = generation.all_gather(std::vector<uint32_t>(counts, own));
     return std::set(all.begin(), all.end()).size();
   };
@@ -79,7 +79,7 @@ void SameJob::compare_with_leader(const Fingerprints& own) {
     const auto numbers = generation.is_leader() ? as_numbers(own) : std::vector<double>();
     const auto leaders = as_fingerprints(generation.all_gather({numbers.begin(), numbers.end()}));
     const std::string why =
-        difference(generation, own, leaders, generation.node.leader.description());
+        difference(generation, own, leaders, generation.node.members[0].description());
     if (!generation.any(!why.empty())) return;
     const bool is_newcomer = generation.node.joined_running_job && !has_compared_;
     const bool leader_wins = has_majority(generation, why.empty(), is_newcomer);
@@ -106,9 +106,9 @@ void SameJob::compare_with_target(const Fingerprints& own) {
   Fingerprints earlier = as_fingerprints(position_.replace(kRequireSame, as_numbers(own)));
   if (position_.joins() || setup_.flags.resumes_own_checkpoint) {
     return slot_.until_done([&](WorkerGeneration& generation) {
-      const std::string why =
-          difference(generation, own, earlier,
-                     position_.joins() ? generation.node.leader.description() : "the job so far");
+      const std::string why = difference(
+          generation, own, earlier,
+          position_.joins() ? generation.node.members[0].description() : "the job so far");
       if (!why.empty()) generation.fail(Error(why, ErrorCode::differs));
     });
   }
@@ -130,7 +130,7 @@ std::string SameJob::difference(const WorkerGeneration& generation, const Finger
                                 const Fingerprints& reference, const std::string& whose) {
   const Fingerprint* other = first_difference(own, reference);
   if (!other) return "";
-  const std::string text = difference_text(*other, generation.node.self.description(), whose);
+  const std::string text = difference_text(*other, generation.node.self().description(), whose);
   if (!setup_.engine().cluster.warns_of_mismatch) return text + how_to_tolerate(*other);
   if (!std::exchange(has_warned_, true)) setup_.events->log(Level::warning, text);
   return "";

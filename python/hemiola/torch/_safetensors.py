@@ -22,6 +22,12 @@ _DTYPES = {code: getattr(torch, name) for code, name in {
 _CODES = {dtype: code for code, dtype in _DTYPES.items()}
 
 
+class _Download(np.ndarray):
+    """Bytes that were copied from a device. The engine keeps them instead of copying them again."""
+
+    is_download = True
+
+
 def can_store(tensor: torch.Tensor) -> bool:
     return tensor.dtype in _CODES
 
@@ -41,7 +47,7 @@ def file_parts(tensors: Mapping[str, torch.Tensor],
         header[name] = {"dtype": _CODES[tensor.dtype], "shape": list(tensor.shape),
                         "data_offsets": [offset, offset + len(data)]}
         offset += len(data)
-        parts.append(data)
+        parts.append(data if tensor.is_cpu else data.view(_Download))
     text = json.dumps(header, separators=(",", ":")).encode()
     text += b" " * (-len(text) % 8)
     return [struct.pack("<Q", len(text)) + text, *parts]

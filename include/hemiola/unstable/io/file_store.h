@@ -45,9 +45,6 @@ class FileStore {
   // The parent folder must exist; EEXIST if the folder exists.
   [[nodiscard]] virtual int make_folder(const std::string& path) const = 0;
   [[nodiscard]] virtual int sync_folder(const std::string& path) const = 0;
-  // True for a store that sends each completely written file to another machine, whose folders this
-  // machine cannot see.
-  virtual bool is_remote() const { return false; }
 };
 
 // Returns the FileStore that writes to the real file system.

@@ -30,6 +30,9 @@ struct TensorInfo {
 
 using TextPairs = std::map<std::string, std::string>;
 
+// All of a file that precedes the tensors' data.
+std::string safetensors_header(const std::vector<TensorInfo>& tensors, const TextPairs& metadata);
+
 // Writes tensors incrementally, so that they need not be in memory at once. The file appears
 // atomically on commit(), and not at all without it. All methods throw Error if the disk fails.
 class SafetensorsWriter {

@@ -20,9 +20,6 @@ struct CheckpointPlace {
 };
 
 std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
-// "node-1.json", the file in which one node lists what it has written to a checkpoint. The manifest
-// is assembled from these files.
-std::string part_file(uint32_t node);
 
 // After a dispute, each side has a folder of checkpoints among the others. Its name is this and the
 // node's number.

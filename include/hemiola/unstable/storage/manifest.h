@@ -4,14 +4,13 @@
 //   manifest.json            this structure, as JSON
 //   TABLE.N.safetensors      a shard: keys, values (rows x columns) and any optimiser state. Each
 //                            row is in one shard; a sparse table's rows are grouped by a hash of
-//                            the
-//                            key. A model saved during training has TABLE-EPOCH.N.safetensors.
+//                            the key. One saved during training is TABLE-EPOCH.N.safetensors.
 //   names.TABLE.txt          one line per row, if the rows have names
 //   known.txt                optional text that predictions need (Description::known)
 //   workers.N.safetensors    replaces the shards in a checkpoint of averaged tables
+//   position.bin             in a checkpoint: where the program is, and its registered state
 //   state.EXTENSION or       in a checkpoint: state that the program keeps outside the tables,
-//   under
-//   NAME.safetensors         a name of its choice
+//   NAME.safetensors         under a name of its choice
 //
 // docs/guides/using-a-model.md describes the format for those who read it without Hemiola.
 #pragma once
@@ -94,7 +93,7 @@ class StoredProgress {
 };
 
 struct Manifest {
-  static constexpr uint32_t kVersion = 3;
+  static constexpr uint32_t kVersion = 4;  // which differs from 3 only in `position_file`
 
   std::string job;                              // the job's name
   std::string model;                            // the type of model (the setting model.kind)
@@ -118,9 +117,11 @@ struct Manifest {
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;
   std::vector<EpochRecord> epochs;  // statistics of the finished epochs
-  StoredFile program_file;          // the user program's state; has an empty name if there is none
-  std::string program_note;         // opaque bytes that the program stored with that file
-  StoredFile grid_file;  // the state of compressed exact steps; may have an empty name too
+  StoredFile position_file;
+  std::string position_of_version_3;  // its content, which used to be in the manifest
+  StoredFile program_file;   // the user program's state; has an empty name if there is none
+  std::string program_note;  // opaque bytes that the program stored with that file
+  StoredFile grid_file;      // the state of compressed exact steps; may have an empty name too
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
@@ -137,9 +138,8 @@ std::vector<StoredTable> stored_tables(const JobData& data);
 std::string to_json(const Manifest& manifest);
 
 // Throws Error, whose text begins with `path`, if the text is not a manifest, is damaged, has an
-// unsupported version or is inconsistent. Set `part` for the partial manifest of a single node,
-// which lists only that node's shards.
-Manifest parse_manifest(std::string_view text, const std::string& path, bool part = false);
+// unsupported version or is inconsistent.
+Manifest parse_manifest(std::string_view text, const std::string& path);
 
 // The names of the files that are listed at the top. `rank` is the N in them.
 std::string shard_name(const std::string& table, uint32_t rank);

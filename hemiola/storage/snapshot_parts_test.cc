@@ -1,4 +1,4 @@
-#include "hemiola/storage/program_state.h"
+#include "hemiola/storage/snapshot_parts.h"
 
 #include <gtest/gtest.h>
 
@@ -11,17 +11,17 @@
 namespace hemiola {
 namespace {
 
-// A job whose program state is larger than all write buffers together, and whose content shows in
-// which epoch it was saved.
+// A job whose program's state shows in which epoch it was saved.
 struct JobWithState : CheckpointedJob {
-  JobWithState(const std::string& folder, uint32_t nodes, const FileStore& store = disk())
-      : CheckpointedJob(folder, nodes, store,
-                        {.every = {.epochs = 1}, .buffer_bytes = 512, .buffers = 2}) {
-    program_state = [this] {
-      model = model_of(++calls);
-      const auto bytes = std::as_bytes(std::span(model));
-      return ProgramState{file, {bytes.first(7), {}, bytes.subspan(7)}, note_of(calls)};
-    };
+  using CheckpointedJob::CheckpointedJob;
+
+  void epoch() {
+    const Bytes model = Bytes::copy_of(model_of(++epochs));
+    program_state = {
+        0,
+        note_of(epochs),
+        {Part::in_memory(file, {model.slice(0, 7), {}, model.slice(7, model.size() - 7)})}};
+    CheckpointedJob::epoch();
   }
 
   static std::string model_of(uint32_t epoch) {
@@ -32,8 +32,7 @@ struct JobWithState : CheckpointedJob {
   }
 
   std::string file = "state.bin";
-  std::string model;
-  uint32_t calls = 0;
+  uint32_t epochs = 0;
 };
 
 // Returns the epoch of the newest intact checkpoint, and expects the state of that epoch in it.
@@ -41,9 +40,8 @@ uint32_t epoch_with_state(const std::string& folder) {
   const auto good = newest_good(folder, [](const std::string&) {});
   if (!good) return 0;
   const uint32_t epoch = good->manifest.epoch();
-  const StoredProgramState state = CheckpointReader(*good).program_state().value();
-  EXPECT_EQ(std::string_view(reinterpret_cast<const char*>(state.bytes.data()), state.bytes.size()),
-            JobWithState::model_of(epoch));
+  const Snapshot state = CheckpointReader(*good).program_state();
+  EXPECT_EQ(as_text(state.parts.at(0).pieces.at(0)), JobWithState::model_of(epoch));
   EXPECT_EQ(state.note, JobWithState::note_of(epoch));
   return epoch;
 }
@@ -55,9 +53,6 @@ TEST(ProgramState, One_worker_writes_the_state_and_it_is_removed_with_its_checkp
     job.file = file;
     for (uint32_t epoch = 1; epoch <= 3; ++epoch) {
       job.epoch();
-      job.model.assign(job.model.size(), '?');  // training goes on
-      job.wait_until_written();
-      EXPECT_EQ(job.calls, epoch);
       EXPECT_EQ(epoch_with_state(folder.path("c")), epoch);
       ASSERT_EQ(job.saved.size(), epoch);
       EXPECT_EQ(job.saved.back(), folder.path("c/") + checkpoint_name(epoch));
@@ -66,27 +61,24 @@ TEST(ProgramState, One_worker_writes_the_state_and_it_is_removed_with_its_checkp
   }
 }
 
-TEST(ProgramState, The_state_is_optional_may_be_empty_and_is_requested_only_for_a_checkpoint) {
+TEST(ProgramState, The_state_is_optional_and_may_be_empty) {
   const test::TempFolder folder;
-  CheckpointedJob job(folder.path("c"), 1, disk(), {.every = {.epochs = 2}});
+  CheckpointedJob job(folder.path("c"), 1);
   const auto stored = [&] {
-    job.epoch_and_wait();
-    job.epoch_and_wait();
+    job.epoch();
     return CheckpointReader(newest_good(folder.path("c"), {}).value()).program_state();
   };
-  EXPECT_FALSE(stored());
-  int calls = 0;
-  job.program_state = [&] { return ++calls, ProgramState{"state.bin"}; };
-  EXPECT_TRUE(stored().value().bytes.empty());
-  EXPECT_EQ(calls, 1);
+  EXPECT_TRUE(stored().parts.empty());
+  job.program_state.parts = {Part::in_memory("state.bin", {})};
+  EXPECT_EQ(stored().parts.at(0).size, 0U);
 }
 
 TEST(ProgramState, A_damaged_missing_or_symlinked_file_causes_a_fallback_to_the_older_checkpoint) {
   namespace fs = std::filesystem;
   const test::TempFolder folder;
   JobWithState job(folder.path("c"), 2);
-  job.epoch_and_wait();
-  job.epoch_and_wait();
+  job.epoch();
+  job.epoch();
   const std::string path = folder.path("c/ckpt-000002/state.bin"), intact = folder.path("intact");
   fs::copy_file(path, intact);
   std::fstream(path, std::ios::in | std::ios::out).put('H');
@@ -108,15 +100,12 @@ TEST(ProgramState, A_disk_that_is_full_at_any_call_costs_only_that_checkpoint) {
     const test::TempFolder folder;
     const test::FaultyDisk full({.at = at, .fault = test::Fault::full});
     JobWithState job(folder.path("c"), 1, full);
-    job.epoch_and_wait();
+    job.epoch();
     calls = std::max(calls, full.calls());
     const bool failed = job.saved.empty();
     lost += failed;
     EXPECT_EQ(epoch_with_state(folder.path("c")), failed ? 0U : 1U) << at;
-    QuietPort port(WorkerId{0});
-    EXPECT_EQ(job.checkpoints[0]->wait_until_written(job.sets[0]->place(), port,
-                                                     [](auto own) { return own; }),
-              failed)
+    EXPECT_EQ(job.checkpoints[0]->state().has_found_disk_full, failed)
         << "the failure is not reported as a full disk at call " << at;
   }
   EXPECT_GT(lost, 10U);
@@ -129,7 +118,7 @@ TEST(ProgramState, The_state_file_cannot_be_outside_the_folder_or_replace_anothe
   }
   const test::TempFolder folder;
   JobWithState job(folder.path("c"), 1);
-  job.epoch_and_wait();
+  job.epoch();
   Manifest forged = read_manifest(job.saved.at(0));
   forged.program_file.name = "../secret";
   EXPECT_THROW(parse_manifest(to_json(forged), "manifest.json"), Error);

@@ -1,0 +1,120 @@
+#include "hemiola/transfer/download.h"
+
+#include <algorithm>
+
+namespace hemiola::transfer {
+namespace {
+
+constexpr size_t kLeastChunksInFlight = 8, kMostChunksInFlight = 256;
+
+}  // namespace
+
+Download::Download(NodeId self, uint64_t number, const Fetch& fetch, size_t chunk_bytes)
+    : wanted(fetch.wanted),
+      self_(self),
+      number_(number),
+      into_(fetch.into),
+      chunk_bytes_(chunk_bytes),
+      window_(kLeastChunksInFlight * chunk_bytes, kMostChunksInFlight * chunk_bytes),
+      taken_(fetch.offset),
+      received_(fetch.offset),
+      asked_(fetch.offset) {
+  window_.on_delivered(received_, {});
+}
+
+bool Download::is_complete() const {
+  return listing_ && (into_ == Fetch::Into::listing || received_ >= size_);
+}
+
+bool Download::can_continue(const Fetch& fetch) const {
+  return fetch.into == into_ && into_ != Fetch::Into::listing && fetch.wanted.id == wanted.id &&
+         (into_ == Fetch::Into::memory || fetch.offset == taken_);
+}
+
+std::vector<Bytes> Download::take_chunks() {
+  taken_ = received_;
+  return std::exchange(chunks_, {});
+}
+
+void Download::find_source(Outbox& out) const {
+  if (source_ || is_complete()) return;
+  for (const NodeId holder : wanted.holders) ask_for_listing(holder, out);
+  for (const Member& relay : wanted.relays) {
+    if (std::ranges::count(wanted.holders, relay.node) == 0) ask_for_listing(relay.node, out);
+  }
+}
+
+void Download::ask_for_listing(NodeId node, Outbox& out) const {
+  const bool is_holder = std::ranges::count(wanted.holders, node) > 0;
+  const bool is_relay = has_race() && std::ranges::count(wanted.relays, node, &Member::node) > 0;
+  if ((!is_holder && !is_relay) || node == kCurrentLeader) return;
+  const bool must_be_ahead = listing_ && (node > self_ || received_ > 0);
+  out.send(node, Kind::ask_snapshot,
+           encode(Request{.download = number_,
+                          .name = wanted.name,
+                          .id = wanted.id,
+                          .offset = must_be_ahead ? received_ + 1 : 0,
+                          .waits_before = is_holder ? wanted.waits_before : UINT32_MAX,
+                          .is_race = has_race()}));
+}
+
+void Download::on_answer(NodeId from, Answer answer, Outbox& out) {
+  if (!answer.listing) return give_up_on(from, std::move(answer.refusal), out);
+  if (source_) return;
+  const bool is_first = !listing_;
+  if (is_first || listing_->id != answer.listing->id) begin(std::move(*answer.listing));
+  if (has_race() && is_first) return find_source(out);
+  if (has_race() && answer.padding.empty()) return;  // the first request was sent twice
+  source_ = from;
+  asked_ = received_;
+}
+
+void Download::begin(Snapshot listing) {
+  listing_ = std::move(listing);
+  size_ = listing_->size();
+  if (into_ != Fetch::Into::memory) return;
+  taken_ = received_ = 0;
+  memory_ = allocate_for_snapshot(size_);
+  uint64_t offset = 0;
+  for (Part& part : listing_->parts)
+    part.pieces = {Bytes(memory_, std::exchange(offset, offset + part.size), part.size)};
+}
+
+void Download::on_range(NodeId from, uint64_t offset, const Bytes& bytes, Instant now) {
+  if (source_ != from || offset != received_ || bytes.size() > asked_ - received_) return;
+  received_ += bytes.size();
+  window_.on_delivered(received_, now);
+  if (into_ == Fetch::Into::chunks) return chunks_.push_back(bytes);
+  std::ranges::copy(bytes.span(), memory_.get() + offset);
+  taken_ = received_;
+}
+
+void Download::ask_for_ranges(Instant now, Outbox& out) {
+  while (source_ && !is_complete() && asked_ < size_ &&
+         asked_ + chunk_bytes_ <= taken_ + window_.bytes()) {
+    const auto size = static_cast<uint32_t>(std::min<uint64_t>(chunk_bytes_, size_ - asked_));
+    out.send(*source_, Kind::ask_snapshot,
+             encode(Request{number_, wanted.name, listing_->id, asked_, size}));
+    window_.on_begun(std::exchange(asked_, asked_ + size), now);
+  }
+}
+
+// Requests and answers may have been lost without a PeerLost.
+void Download::on_link_up(NodeId peer, Outbox& out) {
+  if (source_ == peer) return on_link_lost(peer, out);
+  if (!source_ && !is_complete()) ask_for_listing(peer, out);
+}
+
+void Download::on_link_lost(NodeId peer, Outbox& out) {
+  if (source_ != peer) return;
+  source_.reset();
+  find_source(out);
+}
+
+void Download::give_up_on(NodeId node, std::string why, Outbox& out) {
+  if (std::erase(wanted.holders, node) > 0) failure_ = std::move(why);
+  std::erase_if(wanted.relays, [&](const Member& relay) { return relay.node == node; });
+  on_link_lost(node, out);
+}
+
+}  // namespace hemiola::transfer
