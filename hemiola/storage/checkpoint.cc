@@ -47,8 +47,9 @@ struct Checkpoints::Report {
   static Report from(const Snapshot& listing) {
     return try_decode<Report>(listing.note).value_or(Report{"its report is unreadable"});
   }
-  void fail(const Member& culprit, const Error& why) {
-    error = culprit.description() + ": " + why.what();
+  void fail(const Plan& plan, uint32_t culprit, const Error& why) {
+    const bool is_alone = plan.members.size() == 1 && !plan.has_untried_writer;
+    error = (is_alone ? "" : plan.members[culprit].description() + ": ") + why.what();
     code = why.code();
   }
   auto fields() { return std::tie(error, code, log, needs_other_writer, bytes, copied); }
@@ -105,7 +106,7 @@ void Checkpoints::write_own_parts(Writing& writing, WorkerPort& port) {
     if (!parts.parts.empty()) make_folders(writing.path, store_);
     writing.parts = write_parts(parts, writing.path, store_);
   });
-  if (error) writing.report.fail(writing.plan.members[writing.plan.rank], *error);
+  if (error) writing.report.fail(writing.plan, writing.plan.rank, *error);
   stage_ = writing.plan.rank == writing.plan.writer ? Stage::completing : Stage::awaiting_writer;
 }
 
@@ -120,7 +121,7 @@ void Checkpoints::complete(Writing& writing, WorkerPort& port) {
   }
   if (report.error.empty()) {
     const auto error = error_of([&] { publish_manifest(writing.path, manifest, store_); });
-    if (error) report.fail(plan.members[plan.writer], *error);
+    if (error) report.fail(plan, plan.writer, *error);
     report.needs_other_writer = error.has_value();
   }
   if (report.error.empty()) {
@@ -157,7 +158,7 @@ void Checkpoints::collect(Writing& writing, uint32_t rank, WorkerPort& port) {
     list_parts(files, writing.manifest);
   } catch (const Error& error) {
     const bool is_own = dynamic_cast<const DiskError*>(&error) != nullptr;
-    report.fail(plan.members[is_own ? plan.writer : rank], error);
+    report.fail(plan, is_own ? plan.writer : rank, error);
     report.needs_other_writer = is_own;
   }
 }

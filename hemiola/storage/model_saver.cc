@@ -1,6 +1,7 @@
 #include "hemiola/storage/model_saver.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -57,7 +58,7 @@ void ModelSaver::fence() {
 void ModelSaver::remove_drafts() const {
   std::error_code ignored;
   fs::remove_all(drafts(), ignored);
-  if (rank_ > 0) fs::remove(folder_, ignored);  // if it is empty, because the disk is another one
+  if (rank_ > 0) ::rmdir(folder_.c_str());  // if it is empty, because the disk is another one
 }
 
 void ModelSaver::write(const std::vector<ShardContent>& shards, uint32_t epoch, WorkerPort& port) {

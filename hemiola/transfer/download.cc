@@ -44,16 +44,19 @@ void Download::find_source(Outbox& out) const {
   }
 }
 
+uint64_t Download::bytes_required_of(NodeId source) const {
+  return listing_ && (source > self_ || received_ > 0) ? received_ + 1 : 0;
+}
+
 void Download::ask_for_listing(NodeId node, Outbox& out) const {
   const bool is_holder = std::ranges::count(wanted.holders, node) > 0;
   const bool is_relay = has_race() && std::ranges::count(wanted.relays, node, &Member::node) > 0;
   if ((!is_holder && !is_relay) || node == kCurrentLeader) return;
-  const bool must_be_ahead = listing_ && (node > self_ || received_ > 0);
   out.send(node, Kind::ask_snapshot,
            encode(Request{.download = number_,
                           .name = wanted.name,
                           .id = wanted.id,
-                          .offset = must_be_ahead ? received_ + 1 : 0,
+                          .offset = bytes_required_of(node),
                           .waits_before = is_holder ? wanted.waits_before : UINT32_MAX,
                           .is_race = has_race()}));
 }
@@ -64,7 +67,8 @@ void Download::on_answer(NodeId from, Answer answer, Outbox& out) {
   const bool is_first = !listing_;
   if (is_first || listing_->id != answer.listing->id) begin(std::move(*answer.listing));
   if (has_race() && is_first) return find_source(out);
-  if (has_race() && answer.padding.empty()) return;  // the first request was sent twice
+  const bool is_of_this_race = !answer.padding.empty() && answer.offset == bytes_required_of(from);
+  if (has_race() && !is_of_this_race) return;
   source_ = from;
   asked_ = received_;
 }

@@ -46,6 +46,7 @@ class Download {
 
  private:
   bool has_race() const { return size_ > chunk_bytes_ && !wanted.relays.empty(); }
+  uint64_t bytes_required_of(NodeId source) const;
   void ask_for_listing(NodeId node, Outbox& out) const;
   void begin(Snapshot listing);
 

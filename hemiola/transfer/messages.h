@@ -26,9 +26,10 @@ struct Answer {
   uint64_t download = 0;
   std::optional<Snapshot> listing = {};
   std::string refusal = {};
+  uint64_t offset = 0;  // of the request
   std::string padding = {};
 
-  auto fields() { return std::tie(download, listing, refusal, padding); }
+  auto fields() { return std::tie(download, listing, refusal, offset, padding); }
 };
 
 // Kind::snapshot_range begins with this, and the bytes follow.

@@ -296,7 +296,7 @@ void StateMachine::answer_requests(Outbox& out) {
     if (request.size == 0) {
       const std::string padding(request.is_race ? 1 + options_.chunk_bytes / 4 : 0, '\0');
       out.send(from, Kind::snapshot_listing,
-               encode(Answer{request.download, *held->snapshot, {}, padding}));
+               encode(Answer{request.download, *held->snapshot, {}, request.offset, padding}));
     } else if (held->snapshot->parts[0].path.empty()) {
       out.sends.push_back(range_of(*held->snapshot, request, from));
     } else if (is_reading_) {

@@ -74,7 +74,7 @@ bool all_fetch(uint64_t seed, Sabotage sabotage, uint64_t& messages_lost) {
 
 TEST(Transfer, A_snapshot_arrives_intact_although_links_break_and_a_relay_fails) {
   uint64_t lost = 0;
-  for (uint64_t seed = 1; seed <= 200; ++seed) ASSERT_TRUE(all_fetch(seed, {}, lost)) << seed;
+  for (uint64_t seed = 1; seed <= 500; ++seed) ASSERT_TRUE(all_fetch(seed, {}, lost)) << seed;
   EXPECT_GT(lost, 100U);
 }
 

@@ -34,8 +34,8 @@ def test_every_node_saves_the_rows_that_it_owns(hemiola, verb, nodes):
     run = "runs/job/sim/1" if verb == "sim" else "runs/job/1"
     assert f"\nmodel:   {run}/model  " in done.stdout
     folder = hemiola.folder / run / "model"
-    assert sorted(p.name for p in folder.iterdir()) == [
-        *(f"factors.{n}.safetensors" for n in range(nodes)), "known.txt", "manifest.json"]
+    shards = {p.name for p in folder.iterdir()} ^ {"known.txt", "manifest.json"}
+    assert shards <= {f"factors.{n}.safetensors" for n in range(nodes)}  # a node may have no rows
     rows = model_rows(folder)
     assert len(rows) == USERS + ITEMS and all(len(r) == COLUMNS for r in rows)
     manifest = json.loads((folder / "manifest.json").read_text())
@@ -93,7 +93,7 @@ def test_a_full_disk_leaves_the_earlier_model_and_no_partial_files(hemiola, node
                             restore_signals=False)
     output, errors = process.communicate(timeout=60)
     assert process.returncode == 1
-    assert "the model was not saved: cannot write runs/job/1/model/factors." in errors
+    assert "the model was not saved: cannot write runs/job/1/model/" in errors
     assert errors.count("the model was not saved") == 1 and "model:" not in output
     assert sorted(p.name for p in model.iterdir()) == [
         "factors.0.safetensors", "known.txt", "manifest.json"]

@@ -80,7 +80,7 @@ class DiskJob {
                                                       .faults_per_node = 1});
     Random random(trial_.seed);
     for (uint32_t n = 0; n < kDiskNodes; ++n)  // also those of the disks
-      options.computer.speeds.push_back(random.uniform(0.3, 1));
+      options.computer.speeds.push_back(random.chance(0.25) ? 0.1 : 1);
     const NodeId victim{static_cast<uint32_t>(random.below(kDiskNodes))};
     const Instant at = Instant{} + hemiola::seconds(random.uniform(0.2, 0.6));
     options.faults.push_back(sim::kill(at, victim));
