@@ -169,15 +169,14 @@ void Fleet::notice(const std::string& text) {
 // A node that writes to the terminal itself also draws the bar.
 void Fleet::follow_progress() {
   const ProcessState* leader = roster_.leading_process();
-  if (auto latest = leader ? decode_as<JobProgress>(leader->report.progress) : std::nullopt) {
-    progress_ = std::move(latest);
-    if (std::exchange(progress_text_, leader->report.progress) != leader->report.progress)
-      progress_at_ = steady_now();
+  const bool has_changed = leader && leader->report.progress != progress_;
+  if (auto latest = has_changed ? decode_as<JobProgress>(leader->report.progress) : std::nullopt) {
+    progress_ = leader->report.progress;
+    progress_at_ = steady_now();
+    bar_ = latest->wants_bar ? live_line(latest->live) : "";
   }
   const bool is_relayed = is_open_to_machines() || !options_.hosts.empty();
-  const bool shows =
-      is_relayed && leader && !leader->report.finishing && progress_ && progress_->wants_bar;
-  console_.show_bar(shows ? live_line(progress_->live) : "");
+  console_.show_bar(is_relayed && leader && !leader->report.finishing ? bar_ : "");
 }
 
 JobStatus Fleet::status() const {
@@ -196,7 +195,7 @@ JobStatus Fleet::status() const {
                    .machines = roster_.overview(),
                    .live_age = (steady_now() - progress_at_).seconds()};
   if (status.state == "training" && !roster_.hears_most_members()) status.state = "out of contact";
-  if (progress_) status.add(*progress_);
+  if (const auto progress = decode_as<JobProgress>(progress_)) status.add(*progress);
   return status;
 }
 

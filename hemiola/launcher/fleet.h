@@ -122,8 +122,8 @@ class Fleet {
   Instant next_round_;         // in which all connections are served
 
   Console console_;
-  std::optional<JobProgress> progress_;  // the latest of any leader
-  std::string progress_text_;
+  std::string progress_;  // the latest JobProgress of any leader, encoded
+  std::string bar_;       // that shows it; empty if the job wants none
   Instant progress_at_;
   std::string last_notice_;
   Instant next_refusal_notice_;
