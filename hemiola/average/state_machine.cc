@@ -212,12 +212,11 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
 }
 
 void AverageStateMachine::on_idle(const Envelope& message) {
-  Reader reader(message.body);
-  const auto head = reader.get<IdleHead>();
+  const auto head = decode_or_refuse<IdleHead>(message.body);
   const bool is_for_all_workers = head.worker == kNoWorker && message.from == NodeId{0};
   const bool is_for_one_worker = head.worker.value < replica_group_.size() &&
                                  replica_group_.node_of(head.worker) == message.from;
-  if (!reader.finished() || !(is_for_all_workers || is_for_one_worker) || head.pass < pass_)
+  if (!(is_for_all_workers || is_for_one_worker) || head.pass < pass_)
     refuse("an invalid idle announcement");
   idle_workers_[head.pass].insert(head.worker);
 }
@@ -229,7 +228,7 @@ void AverageStateMachine::announce_idle(Outbox& out) {
   const NodeId self = replica_group_.place().self;
   const bool via_node_0 = !strategy_->needs_idle_from_each_node();
   const auto announce = [&](WorkerId worker, uint32_t nodes) {
-    const Bytes body = std::move(Writer().put(IdleHead{pass_, worker})).take();
+    const Bytes body = encode(IdleHead{pass_, worker});
     for (uint32_t n = 0; n < nodes; ++n) {
       if (NodeId{n} != self) out.send(NodeId{n}, Kind::idle, body);
     }

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/core/wire.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/record/record_json.h"
 
 namespace hemiola::record {
@@ -16,11 +16,12 @@ constexpr Duration kLongestPeriod = seconds(1);
 // In a large job the period grows, which limits the work of the collectors.
 constexpr int64_t kNodesPerPeriod = 16;
 
-Bytes body_of(const std::string& text) {
-  Writer writer;
-  writer.put_text(text);
-  return std::move(writer).take();
-}
+struct TimeReply {
+  Instant asked, leader_time;
+  bool has_origin = false;
+  Instant origin;
+  auto fields() { return std::tie(asked, leader_time, has_origin, origin); }
+};
 
 bool has_process(const std::vector<Member>& members, const Member& process) {
   return std::ranges::any_of(members, [&](const Member& member) {
@@ -157,52 +158,46 @@ void RecordStateMachine::send_records(Instant now, Outbox& out) {
   for (Collector& collector : collectors_) {
     if (collector.node == options_.self) continue;
     if (std::exchange(collector.has_record, true) && !serialized.update_is_whole) {
-      out.send(collector.node, Kind::record_update, body_of(serialized.update));
+      out.send(collector.node, Kind::record_update, encode(serialized.update));
     } else {
-      out.send(collector.node, Kind::process_record, body_of(serialized.whole));
+      out.send(collector.node, Kind::process_record, encode(serialized.whole));
     }
     if (std::exchange(collector.has_others, true)) continue;
     if (options_.sabotage == RecordSabotage::nothing_passed_on) continue;
     for (const ProcessRecord& process : recorder_.other_processes()) {
-      out.send(collector.node, Kind::process_record, body_of(compact_text(to_json(process))));
+      out.send(collector.node, Kind::process_record, encode(compact_text(to_json(process))));
     }
   }
 }
 
 void RecordStateMachine::ask_for_time(Instant now, Outbox& out) {
   if (collectors_.empty() || leads()) return;
-  Writer request;
-  request.put(now);
-  out.send(collectors_[0].node, Kind::time_request, std::move(request).take());
+  out.send(collectors_[0].node, Kind::time_request, encode(now));
 }
 
 // An invalid message is dropped, because a problem with the record must not make the job fail.
 void RecordStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (!paused_at_) last_heard_[message.from] = now;
-  Reader reader(message.body);
   if (message.kind == Kind::time_request) {
-    const auto asked = reader.get<Instant>();
+    const auto asked = try_decode<Instant>(message.body);
     if (leads()) recorder_.clock().lead();
-    if (!reader.finished() || !recorder_.clock().is_set()) return;
+    if (!asked || !recorder_.clock().is_set()) return;
     const std::optional<Instant> origin = recorder_.origin();
-    Writer answer;
-    answer.put(asked).put(recorder_.clock().shared(now));
-    answer.put(origin.has_value()).put(origin.value_or(Instant{}));
-    return out.send(message.from, Kind::time_reply, std::move(answer).take());
+    const TimeReply reply{*asked, recorder_.clock().shared(now), origin.has_value(),
+                          origin.value_or(Instant{})};
+    return out.send(message.from, Kind::time_reply, encode(reply));
   }
   if (message.kind == Kind::time_reply) {
-    const auto asked = reader.get<Instant>();
-    const auto leader_time = reader.get<Instant>();
-    const bool has_origin = reader.get<bool>();
-    const auto origin = reader.get<Instant>();
-    if (!reader.finished() || collectors_.empty() || message.from != collectors_[0].node) return;
-    recorder_.clock().on_answer(asked, leader_time, now);
-    if (has_origin) recorder_.set_origin(origin);
+    const auto reply = try_decode<TimeReply>(message.body);
+    if (!reply || collectors_.empty() || message.from != collectors_[0].node) return;
+    recorder_.clock().on_answer(reply->asked, reply->leader_time, now);
+    if (reply->has_origin) recorder_.set_origin(reply->origin);
     return;
   }
   try {
     const std::string place = "a message";
-    ProcessRecord process = process_from_json(parse_json(reader.get_text(), place), place);
+    const std::string text = try_decode<std::string>(message.body).value_or("");
+    ProcessRecord process = process_from_json(parse_json(text, place), place);
     if (message.kind == Kind::record_update) return recorder_.merge_update(std::move(process));
     recorder_.merge(std::move(process));
   } catch (const Error& error) {

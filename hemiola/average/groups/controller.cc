@@ -55,10 +55,8 @@ void GroupController::on_message(const GroupMessage& message, Instant now) {
 }
 
 void GroupController::on_ready(MemberState& member, const GroupMessage& message, Instant now) {
-  Reader reader(message.tail);
-  const auto tail = reader.get<ReadyTail>();
-  if (!reader.finished() || tail.sequence <= member.sequence)
-    refuse("a malformed or duplicate ready message");
+  const auto tail = decode_or_refuse<ReadyTail>(message.tail);
+  if (tail.sequence <= member.sequence) refuse("a duplicate ready message");
   member.sequence = tail.sequence;
   member.pass = tail.pass;
   member.idle = tail.idle > 0;
@@ -118,7 +116,7 @@ void GroupController::begin_round() {
     ++open_round_->left;
     if (is_available) open_round_->participants.push_back(p.worker);
   }
-  const Bytes tail = std::move(Writer().put_all(std::span<const Participant>(participants))).take();
+  const Bytes tail = encode(participants);
   for (const Participant& participant : participants) {
     send(Kind::begin_round, head_of(GroupWork::round, group_, round_), participant.worker,
          tail.span());

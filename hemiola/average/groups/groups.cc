@@ -162,22 +162,13 @@ void GroupRounds::on_speeds(const GroupMessage& message) {
 
 void GroupRounds::send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan,
                             const GroupPlan& next) {
-  Writer tail;
-  tail.put(next.number).put(static_cast<uint32_t>(next.groups.size()));
-  for (const auto& group : next.groups) tail.put_all(std::span<const uint32_t>(group));
-  const GroupHead head{.from = from, .to = to, .plan = plan};
-  sender_.send(kind, head, std::move(tail).take().span());
+  sender_.send(kind, {.from = from, .to = to, .plan = plan}, encode(next).span());
 }
 
 GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
-  Reader reader(message.tail);
-  GroupPlan plan{reader.get<uint32_t>(), {}};
-  const auto count = reader.get<uint32_t>();
-  for (uint32_t g = 0; g < count && reader.ok(); ++g) {
-    plan.groups.push_back(reader.get_all<uint32_t>());
-  }
-  const bool is_valid = reader.finished() && plan.number == message.head.plan + 1;
-  if (!is_valid || !valid_plan(plan, replica_group_.size())) refuse("an invalid plan");
+  GroupPlan plan = decode_or_refuse<GroupPlan>(message.tail);
+  if (plan.number != message.head.plan + 1 || !valid_plan(plan, replica_group_.size()))
+    refuse("an invalid plan");
   return plan;
 }
 

@@ -168,9 +168,7 @@ void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
 }
 
 void GroupMember::begin_round(Work& work, const GroupMessage& message) {
-  Reader reader(message.tail);
-  const auto participants = reader.get_all<Participant>();
-  for (const Participant& participant : participants) {
+  for (const Participant& participant : decode_or_refuse<std::vector<Participant>>(message.tail)) {
     (participant.sequence == kOverwritten ? work.overwritten : work.owners)
         .push_back(participant.worker);
     if (participant.worker != self_) continue;
@@ -178,7 +176,7 @@ void GroupMember::begin_round(Work& work, const GroupMessage& message) {
     if (participant.sequence != kOverwritten)
       work.index = static_cast<uint32_t>(work.owners.size()) - 1;
   }
-  if (!reader.finished() || work.owners.empty() || !strictly_ascending(work.owners))
+  if (work.owners.empty() || !strictly_ascending(work.owners))
     refuse("a round with an invalid list of members");
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     add_segment(work, block(b, work.owners), work.owners[b]);
@@ -278,11 +276,10 @@ void GroupMember::send_deltas(Work& work, std::span<const float> mean, std::span
 
 // Both groups list the segments in the order of the values, so they give them the same numbers.
 void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
-  Reader reader(message.tail);
-  const auto tail = reader.get<TradeTail>();
-  work.owners = reader.get_all<WorkerId>();
-  const auto other_owners = reader.get_all<WorkerId>();
-  const bool is_valid = reader.finished() && !work.owners.empty() && !other_owners.empty() &&
+  const auto tail = decode_or_refuse<TradeTail>(message.tail);
+  work.owners = tail.owners;
+  const std::vector<WorkerId>& other_owners = tail.other_owners;
+  const bool is_valid = !work.owners.empty() && !other_owners.empty() &&
                         strictly_ascending(work.owners) && strictly_ascending(other_owners) &&
                         tail.own_size > 0 && other_owners.back().value < replica_group_.size();
   if (!is_valid) refuse("a trade with an invalid list of members");

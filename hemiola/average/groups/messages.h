@@ -2,6 +2,7 @@
 #pragma once
 
 #include <span>
+#include <vector>
 
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/core/place.h"
@@ -20,14 +21,14 @@ enum class GroupWork : uint32_t {
 // Between the members and the controller of a group:
 //   member_ready  to the controller: a ReadyTail
 //   begin_round   to members: a round begins; a Participant for each member in it
-//   trade         to members: a trade begins; a TradeTail, then each group's list of block owners
+//   trade         to members: a trade begins; a TradeTail
 //   done          to the controller: the member has added all deltas
 //   close         to members: the round or trade is over, because all members have sent `done`; for
 //                 a round, a uint32_t that says whether the owners keep its mean for a trade
 //   ended         to the controller: the member has seen `close`
 //   drained       to a member without work left: all rounds and trades that this group began are
 //                 over; the header's `id` repeats the `sequence` of that member's last ReadyTail
-//   regrouped     to members: the number of the new plan and the workers of all its groups
+//   regrouped     to members: the new GroupPlan
 //
 // Between members, each about one chunk of a segment (member.h):
 //   block         to the owner of a block: the sender's values
@@ -36,7 +37,7 @@ enum class GroupWork : uint32_t {
 //   chunk_taken   to the owner, in a trade: the member has added the delta
 //
 // Between the controllers of two groups:
-//   propose, accept      offer or accept a trade; the sending group's size and list of block owners
+//   propose, accept      offer or accept a trade; an OfferTail
 //   busy                 the proposal is declined
 //   done                 to the proposing group: all members of the other have added their deltas
 //   close                from the proposing group: the members of both groups have done so
@@ -66,10 +67,18 @@ struct Participant {
   uint32_t sequence = 0;  // of its last member_ready
 };
 
+struct OfferTail {
+  uint32_t size = 0;  // of the sending group
+  std::vector<WorkerId> owners;
+  auto fields() { return std::tie(size, owners); }
+};
+
 // The sizes are the numbers of members of this group and of the other one.
 struct TradeTail {
   uint32_t round = 0;  // the round whose mean is traded
   uint32_t own_size = 0, other_size = 0;
+  std::vector<WorkerId> owners, other_owners;
+  auto fields() { return std::tie(round, own_size, other_size, owners, other_owners); }
 };
 
 using GroupMessage = WorkerMessage<GroupHead>;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "hemiola/core/types.h"
@@ -21,6 +22,7 @@ struct GroupPlan {
 
   uint32_t group_of(WorkerId worker) const;
   WorkerId controller(uint32_t group) const { return WorkerId{groups[group][0]}; }
+  auto fields() { return std::tie(number, groups); }
 
   friend bool operator==(const GroupPlan&, const GroupPlan&) = default;
 };

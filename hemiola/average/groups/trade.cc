@@ -18,19 +18,16 @@ void GroupController::propose() {
 }
 
 void GroupController::send_owners(Kind kind, const Trade& trade) {
-  Writer tail;
-  tail.put(size()).put_all(std::span<const WorkerId>(mean_->owners));
   send(kind, head_of(GroupWork::trade, trade.initiator, trade.id), controller_of(trade.other),
-       std::move(tail).take().span());
+       encode(OfferTail{size(), mean_->owners}).span());
 }
 
 void GroupController::read_owners(const GroupMessage& message, Trade& trade) const {
-  Reader reader(message.tail);
-  trade.other_size = reader.get<uint32_t>();
-  trade.other_owners = reader.get_all<WorkerId>();
+  const auto offer = decode_or_refuse<OfferTail>(message.tail);
+  trade.other_size = offer.size;
+  trade.other_owners = offer.owners;
   const auto& group = plan_.groups[trade.other];
-  bool is_valid =
-      reader.finished() && trade.other_size == group.size() && !trade.other_owners.empty();
+  bool is_valid = trade.other_size == group.size() && !trade.other_owners.empty();
   for (size_t i = 0; i < trade.other_owners.size() && is_valid; ++i) {
     const WorkerId w = trade.other_owners[i];
     is_valid = std::binary_search(group.begin(), group.end(), w.value) &&
@@ -108,11 +105,8 @@ void GroupController::run_trade() {
   trade_->stage = TradeStage::running;
   trade_->left = size();
   if (trade_->initiator == group_) reasons_.push_back("another group agreed to exchange means");
-  const TradeTail sizes{mean_->round, size(), trade_->other_size};
-  Writer tail;
-  tail.put(sizes).put_all(std::span<const WorkerId>(mean_->owners));
-  tail.put_all(std::span<const WorkerId>(trade_->other_owners));
-  const Bytes body = std::move(tail).take();
+  const Bytes body = encode(
+      TradeTail{mean_->round, size(), trade_->other_size, mean_->owners, trade_->other_owners});
   mean_.reset();
   for (MemberState& p : members_) {
     p.has_trade_deltas = p.confirmed_trade = false;

@@ -3,9 +3,9 @@
 
 #include <stdexcept>
 
+#include "hemiola/core/fields.h"
 #include "hemiola/core/message.h"
 #include "hemiola/core/place.h"
-#include "hemiola/core/wire.h"
 
 namespace hemiola {
 
@@ -18,6 +18,13 @@ class InvalidMessage : public std::runtime_error {
 };
 
 [[noreturn]] inline void refuse(std::string_view why) { throw InvalidMessage(std::string(why)); }
+
+template <class Message>
+Message decode_or_refuse(const Bytes& body) {
+  std::optional<Message> message = try_decode<Message>(body);
+  if (!message) refuse("a malformed message");
+  return std::move(*message);
+}
 
 inline std::span<const float> floats_of(const Bytes& bytes) {
   return {reinterpret_cast<const float*>(bytes.data()), bytes.size() / sizeof(float)};

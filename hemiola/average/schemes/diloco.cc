@@ -84,7 +84,7 @@ void Diloco::advance(Instant now, Outbox& out) {
 // Nodes of equal speed all open a round at the same moment. To avoid a message from each node to
 // every other, they tell node 0, which informs the rest.
 void Diloco::announce_round(uint32_t round, Outbox& out) const {
-  const Bytes body = std::move(Writer().put(round)).take();
+  const Bytes body = hemiola::encode(round);
   if (replica_group_.place().self != NodeId{0}) return out.send(NodeId{0}, Kind::begin_round, body);
   for (NodeId node{1}; node.value < nodes(); ++node.value) out.send(node, Kind::begin_round, body);
 }
@@ -170,15 +170,15 @@ void Diloco::apply_means(Member& m) {
 }
 
 void Diloco::on_message(const Envelope& message, Instant now, Outbox& out) {
-  Reader reader(message.body);
   if (message.kind == Kind::begin_round) {
-    const auto round = reader.get<uint32_t>();
-    if (!reader.finished() || round > round_ + 1) refuse("an invalid announcement of a round");
+    const auto round = decode_or_refuse<uint32_t>(message.body);
+    if (round > round_ + 1) refuse("an invalid announcement of a round");
     if (round >= begun_rounds_ && replica_group_.place().self == NodeId{0})
       announce_round(round, out);
     begun_rounds_ = std::max(begun_rounds_, round + 1);
     return advance(now, out);
   }
+  Reader reader(message.body);
   const auto head = reader.get<ChunkHead>();
   const bool is_chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
   if (!is_chunk || !reader.ok() || head.lane != kLaneOfRounds || head.chunk >= chunks_ ||

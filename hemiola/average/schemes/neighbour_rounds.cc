@@ -249,8 +249,7 @@ void NeighbourRounds::next_round(Member& m) {
 
 void NeighbourRounds::send_control(const Member& m, WorkerId to, Kind kind, uint32_t round,
                                    Outbox& out, uint32_t extra) {
-  const PeerHead head{m.id, to, round, extra};
-  out.send(replica_group_.node_of(to), kind, std::move(Writer(sizeof head).put(head)).take());
+  out.send(replica_group_.node_of(to), kind, encode(PeerHead{m.id, to, round, extra}));
 }
 
 void NeighbourRounds::send_tree_messages(Member& m, Outbox& out) {
