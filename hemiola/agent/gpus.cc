@@ -14,6 +14,7 @@
 
 #include "hemiola/control/this_process.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/launch.h"
 
 namespace hemiola::fleet {
@@ -82,6 +83,7 @@ std::string names_by_uuid(const GpuList& list) {
 
 std::string gpus_of_rank(uint32_t rank, uint32_t per_node, uint32_t usable,
                          const std::string& allowed) {
+  HEMIOLA_CHECK(0 < per_node && per_node <= usable);
   std::vector<std::string> names;
   std::istringstream entries(allowed);
   for (std::string name; std::getline(entries, name, ',');) names.push_back(name);

@@ -12,7 +12,7 @@ namespace hemiola::fleet {
 
 // The value of CUDA_VISIBLE_DEVICES for the node with this local rank. `allowed` is such a value
 // for all nodes, or empty, and has `usable` valid entries. Nodes share GPUs in turn if there are
-// too few. REQUIRES: 0 < per_node <= usable.
+// too few.
 std::string gpus_of_rank(uint32_t rank, uint32_t per_node, uint32_t usable,
                          const std::string& allowed);
 

@@ -8,6 +8,7 @@
 #include <ranges>
 
 #include "hemiola/agent/node_process.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -550,6 +551,7 @@ bool Roster::can_take_over() const {
 
 void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
                    uint32_t min_nodes) {
+  HEMIOLA_CHECK(slots() > 0);
   attempt_ = attempt;
   max_nodes_ = max_nodes;
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;

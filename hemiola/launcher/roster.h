@@ -81,7 +81,7 @@ class Roster {
   // Whether a process of the saved attempt has been found, which is then taken over.
   bool can_take_over() const;
   // Gives all slots a node, and completes `common` accordingly. Deferred machines wait until the
-  // job has begun, unless `min_nodes` needs them. REQUIRES: slots() > 0.
+  // job has begun, unless `min_nodes` needs them.
   void begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes, uint32_t min_nodes = 1);
   const StartupMessage& common_startup() const { return common_; }
   uint32_t max_nodes() const { return max_nodes_; }

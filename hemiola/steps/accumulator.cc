@@ -6,6 +6,7 @@
 #include <cstring>
 #include <limits>
 
+#include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/kernels/vec.h"
 
 namespace hemiola::steps {
@@ -113,10 +114,12 @@ int Accumulator::add_rounded(size_t tensor, std::span<const float> values, float
 std::vector<Exponent> Accumulator::add(std::span<const std::span<const float>> tensors,
                                        double weight, const OpenStep& open, uint32_t index,
                                        uint32_t terms) {
+  HEMIOLA_CHECK(tensors.size() == options_.tensors.size());
   const SumKernels& kernels = kernels_for<SumKernels>();
   std::vector<Exponent> largest(tensors.size(), kUnused);
   for (size_t t = 0; t < tensors.size(); ++t) {
     const std::span<const float> values = tensors[t];
+    HEMIOLA_CHECK(values.empty() || values.size() == options_.tensors[t].size);
     const float factor = options_.tensors[t].averaged ? static_cast<float>(weight) : 1;
     // A micro-batch with a weight of zero is skipped, because its mean over no tokens is NaN and
     // would spoil the sum.
@@ -186,6 +189,7 @@ size_t Accumulator::most_packed_bytes(Chunk chunk) const {
 // Packed, it has the blocks of the tensors that have a sum.
 Bytes Accumulator::partial_sum(Chunk chunk, std::span<const Bytes> terms,
                                const StepOutcome& outcome) const {
+  HEMIOLA_CHECK(!terms.empty());
   if (!is_compressed()) return combine(chunk, terms).freeze();
   const Bytes total = terms.size() == 1 ? terms[0] : combine(chunk, terms).freeze();
   const auto* const sums = reinterpret_cast<const uint64_t*>(total.data());

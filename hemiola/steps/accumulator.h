@@ -47,7 +47,7 @@ class Accumulator {
 
   // Adds the gradient of micro-batch `index` of the step's `terms`. Tensors that are `averaged` are
   // multiplied by `weight`. Returns each tensor's largest exponent after that multiplication.
-  // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
+  // An empty tensor adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             const OpenStep& open, uint32_t index, uint32_t terms);
   // In place of add(), a device may write the sums of the tensors that are marked.
@@ -80,7 +80,7 @@ class Accumulator {
   // Several threads may call the next four at once, for different chunks. `terms` are sums of the
   // chunk as sums_in() returns them.
 
-  // The message for the chunk's owner. REQUIRES: there is a term.
+  // The message for the chunk's owner.
   Bytes partial_sum(Chunk chunk, std::span<const Bytes> terms, const StepOutcome& outcome) const;
   // Stores the total as the result. Averaged tensors are divided by the step's total weight.
   // Returns the message for take_result() if it `is_needed`, and nullopt if a partial sum is

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "hemiola/steps/messages.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::steps {
 
@@ -33,8 +34,9 @@ class Lease {
   // Whether the current micro-batch needs no claim.
   bool covers_current() const { return unfinished_.size() > 1; }
 
-  // The first unfinished micro-batch, as an assignment of its own. REQUIRES: is_active().
+  // The first unfinished micro-batch, as an assignment of its own.
   Assignment current() const {
+    HEMIOLA_CHECK(is_active());
     Assignment single{unfinished_.front(), {}};
     for (size_t i = 1; i < unfinished_.size() && i <= kUpcoming; ++i)
       single.upcoming.push_back({.steps_ahead = 0, .index = unfinished_[i]});
@@ -55,8 +57,9 @@ class Lease {
   bool take_grant() { return std::exchange(is_granted_, false); }
 
   // Ends the lease, and returns how many micro-batches follow the current one. The current one must
-  // then be claimed. REQUIRES: is_active().
+  // then be claimed.
   uint32_t give_up() {
+    HEMIOLA_CHECK(is_active());
     is_granted_ = false;
     return static_cast<uint32_t>(std::exchange(unfinished_, {}).size() - 1);
   }

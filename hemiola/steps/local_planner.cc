@@ -4,6 +4,8 @@
 #include <cmath>
 #include <queue>
 
+#include "hemiola/unstable/core/check.h"
+
 namespace hemiola::steps {
 
 LocalPlanner::Plans LocalPlanner::on_step_begun(NodeId from, const LocalStepBegun& begun,
@@ -118,12 +120,14 @@ std::vector<uint32_t> LocalPlanner::divide(uint32_t micro_batches, Instant now) 
 void LocalPlanner::plan_next_step(uint32_t micro_batches, Instant now, Plans& plans) {
   const std::vector<uint32_t> sizes = divide(micro_batches, now);
   const uint64_t step = planning_.planned_steps++;
+  HEMIOLA_CHECK(!pause_is_wanted_ || furthest_step_ >= planning_.pause_at);
   if (std::exchange(pause_is_wanted_, false)) planning_.pause_at = step + 1;
   uint32_t first = 0;
   for (uint32_t n = 0; n < sizes.size(); first += sizes[n++]) {
     if (sizes[n] > 0) nodes_[n].backlog.emplace_back(step, sizes[n]);
     plans.push_back({NodeId{n}, {planning_, {first, first + sizes[n], micro_batches}}});
   }
+  HEMIOLA_CHECK(first == micro_batches);
 }
 
 }  // namespace hemiola::steps

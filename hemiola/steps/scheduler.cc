@@ -5,6 +5,7 @@
 #include <map>
 
 #include "hemiola/steps/lease.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::steps {
 namespace {
@@ -138,6 +139,7 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
 }
 
 Instant MicroBatchScheduler::expected_finish(const Node& node) const {
+  HEMIOLA_CHECK(node.task);
   return node.task->since +
          seconds(node.round_trip + node.task->micro_batches() * seconds_of(node));
 }
@@ -167,6 +169,7 @@ std::optional<Instant> MicroBatchScheduler::defer_to_faster_nodes(const Node& no
 }
 
 uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
+  HEMIOLA_CHECK(unassigned_ > 0);
   --unassigned_;
   if (!node.share.empty()) {
     const uint32_t index = node.share.front();

@@ -92,13 +92,12 @@ class MicroBatchScheduler {
   // `took` is the time from the assignment to the claim.
   void measure(Node& node, const Claim& claim, Duration took, Instant now);
   void plan_next_step(uint32_t count);
-  // REQUIRES: the node has a task.
   Instant expected_finish(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,
   // returns when to check that again.
   std::optional<Instant> defer_to_faster_nodes(const Node& node, Instant now) const;
-  uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
+  uint32_t take_unassigned(Node& node);
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
   void measure_idle_nodes(Instant now, Decisions& decisions);
   Node* fastest_idle_node();

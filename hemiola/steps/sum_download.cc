@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "hemiola/device_sum.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::steps {
 
 void SumDownload::begin(Instant now, Outbox& out) {
+  HEMIOLA_CHECK(steps_.device && !steps_.added.empty());
   const Sabotage sabotage = steps_.options.tuning.sabotage;
   const bool reuses = sabotage == Sabotage::reuses_download && steps_.device->is_downloading();
   phase_ = reuses ? Phase::downloading : Phase::awaiting_earlier;

@@ -15,7 +15,6 @@ class SumDownload {
 
   explicit SumDownload(NodeSteps& steps) : steps_(steps) { steps.waits_for_device = false; }
 
-  // REQUIRES: the sum is on `steps.device`.
   void begin(Instant now, Outbox& out);
   // Returns true once, when the sum has arrived.
   bool on_timer(Instant now, Outbox& out);

@@ -13,6 +13,7 @@
 #include "hemiola/control/run_identity.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/storage/survivor_rows.h"
+#include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
@@ -136,6 +137,7 @@ void write_doubtful_checkpoint(const Checkpoints& checkpoints, const Member& sel
 void EmergencyCheckpoints::write(BlockedJob blocked, const LastBoundary::Copy& boundary,
                                  const NodeGeneration& generation, const Declarations& declared,
                                  EventStream& events) {
+  HEMIOLA_CHECK(generation.checkpoints);
   const JobData data = declared.job_data();
   const Place& place = generation.tables.place();
   const std::string folder = generation.checkpoints->folder();

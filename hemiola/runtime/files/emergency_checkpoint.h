@@ -23,7 +23,7 @@ namespace hemiola::runtime {
 // Only the node's event loop calls these methods. The destructor waits until the files are written.
 class EmergencyCheckpoints {
  public:
-  // Starts to write this node's file, and logs the outcome. REQUIRES: generation.checkpoints.
+  // Starts to write this node's file, and logs the outcome.
   void write(BlockedJob blocked, const LastBoundary::Copy& boundary,
              const NodeGeneration& generation, const Declarations& declared, EventStream& events);
   // Cancels the writes that read tables in place, and returns when they have stopped reading. Call

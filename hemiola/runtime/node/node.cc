@@ -11,6 +11,7 @@
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/runtime/rows/exact_tables.h"
 #include "hemiola/storage/checkpoint_rows.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -299,6 +300,7 @@ void Node::open_run(bool joins_later) {
 }
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
+  for (const auto& worker : workers_) HEMIOLA_CHECK(!worker->slot.is_offered());
   if (std::exchange(members_, membership.members).empty()) {
     joined_running_job_ = membership.begun;
     if (!driver_.simulated && !membership.begun)

@@ -8,6 +8,7 @@
 #include "hemiola/core/backup_ranks.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/runtime/steps/state_note.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -72,15 +73,16 @@ void NodeState::load_borrowed_replicas(const Resumed& resumed) {
 }
 
 void NodeState::preload(const Resumed& resumed) {
+  HEMIOLA_CHECK(membership_.members.empty());
   load_borrowed_replicas(resumed);
   if (!tables_ || !trains_tables()) return;
   restore_tables(resumed.checkpoint, *tables_);
   preloaded_checkpoint_ = resumed.checkpoint.path();
 }
 
-// REQUIRES: the last generation's state machine is destroyed.
 void NodeState::renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                              const Storage& storage) {
+  HEMIOLA_CHECK(!core.machine(StateMachineId::table));
   const bool is_new_node = membership_.members.empty();
   const bool recovers = membership.begun && trains_tables();
   Roster roster = roster_of(membership, config_.cluster.nodes);

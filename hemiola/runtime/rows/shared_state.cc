@@ -6,6 +6,7 @@
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/finite.h"
 #include "hemiola/runtime/rows/table_parameters.h"
+#include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/local_parameters.h"
 
 namespace hemiola::runtime {
@@ -52,6 +53,7 @@ class SharedTables final : public SharedState {
   }
   void copy_model_to_tables() override { gather(); }
   void require_finite_model() override {
+    HEMIOLA_CHECK(gathered_);
     const TableSet& tables = client_.tables();
     for (TableId table{0}; table.value < tables.model_table_count(); ++table.value) {
       for (const PartitionView& partition : tables.owned_partitions(table)) {

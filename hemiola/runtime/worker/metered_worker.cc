@@ -6,6 +6,7 @@
 #include "hemiola/cluster/calls.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/store/key_batch.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -27,8 +28,9 @@ uint64_t rows_in(const table::FetchCall& fetch) {
 }
 
 // Returns the key of a random fetched row. A row's probability grows with the number of times that
-// the program has asked for it. REQUIRES: the call has fetched at least one row.
+// the program has asked for it.
 Key random_row(const table::FetchCall& fetch, Random& random) {
+  HEMIOLA_CHECK(rows_in(fetch) > 0);
   constexpr int kAttempts = 4;  // to draw a requested row that had to be fetched
   for (int attempt = 0; fetch.requested && attempt < kAttempts; ++attempt) {
     const std::span<const uint32_t> places = fetch.requested->places;

@@ -59,6 +59,7 @@ class WorkerSlot {
   // Lets the program use `generation`. Returns when the generation has ended and the program no
   // longer uses it.
   void offer(WorkerGeneration& generation);
+  bool is_offered() const { return offered_ != nullptr; }
   // The job is over, so all further attempts throw `why`. A simulated program runs to its end
   // within this call.
   void close(const Error& why);
