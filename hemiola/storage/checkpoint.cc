@@ -39,8 +39,8 @@ struct Checkpoints::Report {
   std::string error = {};  // empty on success
   ErrorCode code = ErrorCode::invalid_input;
   std::optional<ProgressLog> log = {};  // only the leader's has all finished blocks
-  // From the writer.
-  bool needs_other_writer = false;
+  // From the collector.
+  bool needs_other_collector = false;
   uint64_t bytes = 0;
   std::vector<uint32_t> copied = {};  // the ranks whose files were on another disk
 
@@ -48,11 +48,11 @@ struct Checkpoints::Report {
     return try_decode<Report>(listing.note).value_or(Report{"its report is unreadable"});
   }
   void fail(const Plan& plan, uint32_t culprit, const Error& why) {
-    const bool is_alone = plan.members.size() == 1 && !plan.has_untried_writer;
+    const bool is_alone = plan.members.size() == 1 && !plan.has_untried_collector;
     error = (is_alone ? "" : plan.members[culprit].description() + ": ") + why.what();
     code = why.code();
   }
-  auto fields() { return std::tie(error, code, log, needs_other_writer, bytes, copied); }
+  auto fields() { return std::tie(error, code, log, needs_other_collector, bytes, copied); }
 };
 
 struct Checkpoints::Writing {
@@ -77,8 +77,8 @@ void Checkpoints::begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort
   HEMIOLA_CHECK(!is_busy() && (begun_.empty() || plan.number > begun_.back()));
   begun_.push_back(manifest.sequence = plan.number);
   manifest.nodes = static_cast<uint32_t>(plan.members.size());
-  const bool is_writer = plan.rank == plan.writer;
-  if (is_writer) std::ranges::move(parts_with_names(data_), std::back_inserter(parts.parts));
+  const bool is_collector = plan.rank == plan.collector;
+  if (is_collector) std::ranges::move(parts_with_names(data_), std::back_inserter(parts.parts));
   parts.id = share_of(plan, 0).id;
   const std::string path = options_.folder + "/" + checkpoint_name(plan.number);
   auto writing =
@@ -87,12 +87,12 @@ void Checkpoints::begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort
   stage_ = Stage::writing_parts;
   {
     const std::lock_guard lock(mutex_);
-    state_.totals.has_last = state_.has_found_disk_full = state_.needs_other_writer = false;
+    state_.totals.has_last = state_.has_found_disk_full = state_.needs_other_collector = false;
   }
   if (writing->parts.borrowed_bytes() > 0) write_own_parts(*writing, port);
-  const auto work = [this, is_writer, writing](WorkerPort& own_port) {
+  const auto work = [this, is_collector, writing](WorkerPort& own_port) {
     if (stage_ == Stage::writing_parts) write_own_parts(*writing, own_port);
-    is_writer ? complete(*writing, own_port) : await_writer(*writing, own_port);
+    is_collector ? complete(*writing, own_port) : await_collector(*writing, own_port);
   };
   transfer::StartInBackground start(work, kShare);
   port.call(start);
@@ -107,22 +107,24 @@ void Checkpoints::write_own_parts(Writing& writing, WorkerPort& port) {
     writing.parts = write_parts(parts, writing.path, store_);
   });
   if (error) writing.report.fail(writing.plan, writing.plan.rank, *error);
-  stage_ = writing.plan.rank == writing.plan.writer ? Stage::completing : Stage::awaiting_writer;
+  stage_ =
+      writing.plan.rank == writing.plan.collector ? Stage::completing : Stage::awaiting_collector;
 }
 
 void Checkpoints::complete(Writing& writing, WorkerPort& port) {
   const Plan& plan = writing.plan;
   Manifest& manifest = writing.manifest;
   Report& report = writing.report;
-  report.needs_other_writer = !report.error.empty();
+  report.needs_other_collector = !report.error.empty();
   // Without tables, the others have nothing but the leader's log.
   for (uint32_t rank = 0; rank < plan.members.size() && report.error.empty(); ++rank) {
-    if (rank == 0 || rank == plan.writer || !manifest.tables.empty()) collect(writing, rank, port);
+    if (rank == 0 || rank == plan.collector || !manifest.tables.empty())
+      collect(writing, rank, port);
   }
   if (report.error.empty()) {
     const auto error = error_of([&] { publish_manifest(writing.path, manifest, store_); });
-    if (error) report.fail(plan, plan.writer, *error);
-    report.needs_other_writer = error.has_value();
+    if (error) report.fail(plan, plan.collector, *error);
+    report.needs_other_collector = error.has_value();
   }
   if (report.error.empty()) {
     report.bytes = manifest.bytes();
@@ -131,7 +133,7 @@ void Checkpoints::complete(Writing& writing, WorkerPort& port) {
     if (on_saved_) on_saved_(writing.path);
   } else {
     remove_checkpoint(writing.path, store_);
-    const bool moves = report.needs_other_writer && plan.has_untried_writer;
+    const bool moves = report.needs_other_collector && plan.has_untried_collector;
     log_(Level::warning,
          fmt::format("the checkpoint of epoch {} was not written{}: {}", manifest.epoch(),
                      moves          ? ", so another machine will write it"
@@ -147,7 +149,7 @@ void Checkpoints::collect(Writing& writing, uint32_t rank, WorkerPort& port) {
   const Plan& plan = writing.plan;
   Report& report = writing.report;
   try {
-    if (rank == plan.writer) return list_parts(writing.parts, writing.manifest);
+    if (rank == plan.collector) return list_parts(writing.parts, writing.manifest);
     const transfer::Wanted wanted = share_of(plan, rank);
     Snapshot files = transfer::fetch(port, wanted, transfer::Fetch::Into::listing);
     const Report holders = Report::from(files);
@@ -158,22 +160,22 @@ void Checkpoints::collect(Writing& writing, uint32_t rank, WorkerPort& port) {
     list_parts(files, writing.manifest);
   } catch (const Error& error) {
     const bool is_own = dynamic_cast<const DiskError*>(&error) != nullptr;
-    report.fail(plan, is_own ? plan.writer : rank, error);
-    report.needs_other_writer = is_own;
+    report.fail(plan, is_own ? plan.collector : rank, error);
+    report.needs_other_collector = is_own;
   }
 }
 
-void Checkpoints::await_writer(Writing& writing, WorkerPort& port) {
+void Checkpoints::await_collector(Writing& writing, WorkerPort& port) {
   const Plan& plan = writing.plan;
   if (plan.rank == 0) writing.report.log = *writing.manifest.progress_log;
   writing.parts.note = encode_as_text(writing.report);
   transfer::hold(port, kShare, writing.parts);
-  Snapshot writers;
+  Snapshot listing;
   const auto is_lost = error_of([&] {
-    writers = transfer::fetch(port, share_of(plan, plan.writer), transfer::Fetch::Into::listing);
+    listing = transfer::fetch(port, share_of(plan, plan.collector), transfer::Fetch::Into::listing);
   });
   if (is_lost) return;  // it may still publish the files, if it shares this disk
-  const Report report = Report::from(writers);
+  const Report report = Report::from(listing);
   if (!report.error.empty()) remove_checkpoint(writing.path, store_);
   if (std::ranges::count(report.copied, plan.rank) > 0) {
     for (const CheckpointPlace& place : checkpoints_in(options_.folder)) {
@@ -189,9 +191,10 @@ void Checkpoints::record(const Plan& plan, const Report& report) {
   state_.totals.bytes += report.bytes;
   state_.totals.has_last = report.error.empty() && plan.is_last;
   state_.has_found_disk_full = report.code == ErrorCode::disk_full;
-  state_.needs_other_writer = report.needs_other_writer;
-  state_.has_untried_writer = plan.has_untried_writer;
-  if (report.needs_other_writer && plan.rank == plan.writer) state_.last_failure = plan.number;
+  state_.needs_other_collector = report.needs_other_collector;
+  state_.has_untried_collector = plan.has_untried_collector;
+  if (report.needs_other_collector && plan.rank == plan.collector)
+    state_.last_failure = plan.number;
 }
 
 Checkpoints::State Checkpoints::state() const {

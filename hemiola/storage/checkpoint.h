@@ -2,9 +2,9 @@
 // begins with its own parts. The rest happens in the background, while training goes on:
 //
 //   1. Each node writes its parts to its own disk, and holds them as a snapshot.
-//   2. The *writer* fetches those that are not in its folder already, and publishes the manifest,
-//      which completes the checkpoint. Only then does it remove older checkpoints.
-//   3. All nodes fetch the writer's report, and delete the files that it has copied.
+//   2. The *collector* fetches those that are not in its folder already, and publishes the
+//      manifest, which completes the checkpoint. Only then does it remove older checkpoints.
+//   3. All nodes fetch the collector's report, and delete the files that it has copied.
 //
 // If a disk fails or a node leaves, the checkpoint is lost with a warning, and training continues.
 #pragma once
@@ -27,7 +27,7 @@ namespace hemiola {
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
-  // The writer calls this in the background, with the folder of each checkpoint that is complete.
+  // The collector calls this in the background, with the folder of each complete checkpoint.
   using OnSaved = std::function<void(const std::string& folder)>;
 
   // `base_manifest` has the fields that all checkpoints share. The row names in `data` must outlive
@@ -40,25 +40,25 @@ class Checkpoints {
     uint32_t number = 0;
     Generation generation;
     std::vector<Member> members;
-    uint32_t rank = 0, writer = 0;    // indices into `members`
-    bool has_untried_writer = false;  // on another machine
-    bool is_last = false;             // of the run
+    uint32_t rank = 0, collector = 0;    // indices into `members`
+    bool has_untried_collector = false;  // on another machine
+    bool is_last = false;                // of the run
   };
   // Returns when `parts` borrow nothing any more: at once, or else when they are written. The
-  // writer's `manifest` counts, with the leader's progress log. REQUIRES: no node is_busy().
+  // collector's `manifest` counts, with the leader's progress log. REQUIRES: no node is_busy().
   void begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort& port);
 
-  enum class Stage : uint8_t { writing_parts, completing, awaiting_writer, idle };
+  enum class Stage : uint8_t { writing_parts, completing, awaiting_collector, idle };
   Stage stage() const { return is_busy() ? stage_.load() : Stage::idle; }
   bool is_busy() const { return !writing_.expired(); }
   struct State {
     CheckpointTotals totals;
-    uint32_t last_failure = 0;  // the last checkpoint that this node's disk has cost as writer
+    uint32_t last_failure = 0;  // the last checkpoint that this node's disk has cost as collector
     // Of the latest checkpoint.
-    bool has_found_disk_full = false, needs_other_writer = false, has_untried_writer = false;
+    bool has_found_disk_full = false, needs_other_collector = false, has_untried_collector = false;
     double elapsed = 0;  // of the run, in seconds
 
-    bool should_retry() const { return needs_other_writer && has_untried_writer; }
+    bool should_retry() const { return needs_other_collector && has_untried_collector; }
   };
   State state() const;
   // At the time `elapsed`, training has waited `blocked` seconds for a checkpoint that was begun or
@@ -84,9 +84,9 @@ class Checkpoints {
   struct Writing;
 
   void write_own_parts(Writing& writing, WorkerPort& port);
-  void complete(Writing& writing, WorkerPort& port);                // on the writer
+  void complete(Writing& writing, WorkerPort& port);                // on the collector
   void collect(Writing& writing, uint32_t rank, WorkerPort& port);  // likewise
-  void await_writer(Writing& writing, WorkerPort& port);            // on the others
+  void await_collector(Writing& writing, WorkerPort& port);         // on the others
   void record(const Plan& plan, const Report& report);
 
   const CheckpointOptions options_;

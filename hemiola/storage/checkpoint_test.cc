@@ -196,7 +196,7 @@ TEST(Checkpoint, A_node_that_cannot_write_its_rows_is_named_and_the_previous_che
   job.epoch();
   ASSERT_EQ(job.logged.size(), 1U);
   EXPECT_NE(job.logged[0].find("node 2 on "), std::string::npos) << job.logged[0];
-  EXPECT_FALSE(job.checkpoints[0]->state().needs_other_writer);
+  EXPECT_FALSE(job.checkpoints[0]->state().needs_other_collector);
   EXPECT_EQ(sequences(folder.path("c")), std::vector<uint32_t>{1});
   EXPECT_TRUE(names_in(folder.path("c1")).empty());
 }

@@ -29,7 +29,7 @@ bool replicas_are_equal(WorkerGeneration& generation, const ReplicaSet& replicas
   return !generation.any(own != generation.sum({generation.is_leader() ? own : 0})[0]);
 }
 
-// The writer is the most senior node of those whose machine has not failed to write for longest.
+// The collector is the most senior node of those whose machine has not failed to write for longest.
 // Nothing is returned while a node is busy with the previous checkpoint.
 std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation) {
   const Checkpoints& checkpoints = *generation.node.checkpoints;
@@ -56,9 +56,9 @@ std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation) {
     last_failure(rank) = std::max(last_failure(rank), of(rank)[kLastFailure]);
   }
   for (uint32_t rank = 0; rank < members.size(); ++rank) {
-    if (last_failure(rank) < last_failure(plan.writer)) plan.writer = rank;
+    if (last_failure(rank) < last_failure(plan.collector)) plan.collector = rank;
   }
-  plan.has_untried_writer =
+  plan.has_untried_collector =
       std::ranges::count(last_failures, 0, [](const auto& entry) { return entry.second; }) > 1;
   return plan;
 }
@@ -153,7 +153,7 @@ void CheckpointWriter::begin(WorkerGeneration& generation, Checkpoints::Plan pla
   own.progress_log->history().resumed_at = seconds(elapsed);
   own.progress_log->history().resume_with(generation.log().history().counts().rows);
 
-  Snapshot snapshot = plan.rank == plan.writer ? snapshot_of_program() : Snapshot();
+  Snapshot snapshot = plan.rank == plan.collector ? snapshot_of_program() : Snapshot();
   std::ranges::move(rows, std::back_inserter(snapshot.parts));
   const uint64_t bytes = occasion == Occasion::periodic ? snapshot.borrowed_bytes() : 0;
   if (bytes > 0 && generation.node.has_room_for(bytes)) {
@@ -213,7 +213,7 @@ bool CheckpointWriter::write_and_wait(WorkerGeneration& generation, Occasion occ
   for (size_t untried = machines.size() - 1;; --untried) {
     write(generation, occasion);
     const bool is_full = wait_for_checkpoint(generation);
-    if (untried == 0 || !generation.any(checkpoints.state().needs_other_writer)) return is_full;
+    if (untried == 0 || !generation.any(checkpoints.state().needs_other_collector)) return is_full;
   }
 }
 
@@ -250,7 +250,7 @@ void CheckpointWriter::write_own_replica_if_due(WorkerGeneration& generation) {
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   const Checkpoints::Plan plan{.number = checkpoints.next_number(),
                                .members = {generation.node.self()},
-                               .has_untried_writer = generation.place().nodes > 1};
+                               .has_untried_collector = generation.place().nodes > 1};
   begin(generation, plan, {}, now, Occasion::periodic);
   checkpoints.count(now, generation.job_seconds() - now, false);
 }

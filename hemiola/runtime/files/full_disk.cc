@@ -40,7 +40,7 @@ bool wait_for_checkpoint(WorkerGeneration& generation) {
   const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
   using Stage = Checkpoints::Stage;
-  for (const Stage stage : {Stage::writing_parts, Stage::completing, Stage::awaiting_writer}) {
+  for (const Stage stage : {Stage::writing_parts, Stage::completing, Stage::awaiting_collector}) {
     const Instant start = generation.port.now();
     while (generation.is_first_of_node() && checkpoints->stage() <= stage) {
       const Duration share{(generation.port.now() - start).ns / 8};
