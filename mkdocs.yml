@@ -135,4 +135,5 @@ nav:
       - Tables: protocols/tables.md
       - Placement and sampling: protocols/placement.md
       - Recovery: protocols/survival.md
+      - Snapshots: protocols/snapshots.md
       - Averaging: protocols/averages.md

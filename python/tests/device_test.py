@@ -112,6 +112,15 @@ def test_with_default_sums_two_gpus_agree_with_one_to_within_rounding_and_stage_
     assert all(node["pinned"] < 512 * 512 < node["down"] for node in results)
 
 
+@pytest.mark.parametrize("variant, copies", [("default", 1), ("control", 2)])
+def test_a_periodic_checkpoint_is_written_from_its_download_while_training_goes_on(variant, copies):
+    [result] = results_of("periodic_checkpoint", variant, nodes=1,
+                          options=["--out=run", "checkpoint.every=1 epochs", "checkpoint.keep=3"])
+    assert result["saved"] == [3, 3]
+    assert result["down"] == pytest.approx(1, abs=0.01)
+    assert result["memory"] == pytest.approx(copies, abs=0.3)
+
+
 def test_a_job_states_its_device_its_promise_and_the_gpus_that_it_leaves_idle():
     job = Job(PROGRAM, "with_default_sums", nodes=1)
     assert job.wait() == 0

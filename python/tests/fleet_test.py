@@ -496,6 +496,25 @@ def test_a_checkpoint_with_a_large_state_travels_to_the_launcher_and_back(networ
     assert has_lost_no_epoch(a, b)
 
 
+@pytest.mark.parametrize("slow", ["receiver", "holder"])
+def test_a_resume_crosses_a_slow_link_once(network, fleet, slow):
+    Path("large_state").touch()
+    fleet.launch(f"--listen={PORT}")
+    fleet.wait_for_training(fleet.home)
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [STOPPED]
+    size = max(path.stat().st_size for path in fleet.run.rglob("position.bin"))
+    a, b = network.public("a"), network.behind_nat("b")
+    machine, direction = (b, "rx") if slow == "receiver" else (fleet.home, "tx")
+    machine.limit(megabits=40)
+    fleet.launch(f"--listen={PORT}", "--resume", "--min-nodes=4")
+    agents = [fleet.join(a), fleet.add(b, "-n", "2")]
+    [link] = json.loads(machine.shell("ip -json -stats link show own"))
+    assert size < link["stats64"][direction]["bytes"] < 1.5 * size
+    assert int(notes("epochs-b")[0]) > 3 and notes("starts").count("b") == 2
+    fleet.finish(*agents)
+
+
 def test_a_preempted_machine_waits_a_moment_for_the_launcher_to_take_its_checkpoint(network, fleet):
     fleet.listen()
     first = fleet.add(a := network.public("a"))

@@ -115,6 +115,33 @@ def test_only_its_own_code_after_training_lets_a_node_fail_the_command(epochs, p
     assert job.wait() == code
 
 
+def test_300_mb_of_registered_state_survive_a_join_and_a_resume():
+    script = write_script("""
+        import os, signal, sys, zlib, numpy as np, hemiola
+        from pathlib import Path
+        from jobs import wait_for_join_requests
+
+        name = "{HEMIOLA_NODE}.{HEMIOLA_RESTARTS}".format(**os.environ)
+        with hemiola.join() as run:
+            state = run.state("large", {"values": np.zeros(0)})
+            for epoch in run.epochs(int(sys.argv[1])):
+                if epoch == 0 and name == "1.0":
+                    os.kill(os.getpid(), signal.SIGKILL)
+                if epoch == 0:
+                    run.barrier()
+                    state["values"] = np.arange(75_000_000, dtype=np.int32)
+                    wait_for_join_requests(1)
+                Path(f"crc-{epoch}-{name}").write_text(str(zlib.crc32(state["values"])))
+    """)
+    env = {"PYTHONPATH": str(Path(__file__).parent)}
+    for epochs, option in (2, "--out=run"), (3, "--resume=run"):
+        job = Job(script, epochs, nodes=2, options=["--verbose", option], env=env)
+        assert job.wait() == 0 and job.events("run_finished", nodes_lost=1 if epochs == 2 else 0)
+    found = {path.name: path.read_text() for path in Path().glob("crc-*")}
+    assert {"crc-1-1.1", "crc-2-0.0", "crc-2-1.0"} <= set(found)
+    assert set(found.values()) == {found["crc-0-0.0"]}
+
+
 def test_a_job_is_reported_as_failed_although_each_node_expects_the_other_to_continue():
     script = write_script("""
         import hemiola as hm

@@ -15,6 +15,7 @@ import fake_cuda
 import hemiola.torch
 import torch
 from jobs import wait_for_join_requests
+from safetensors.torch import load_file
 from torch import nn
 from torch_program import hash_of, is_first_at, wait_for
 
@@ -99,6 +100,36 @@ def with_default_sums():
             optimizer.step()
     return result_of(model) | {"changes": (model[2].weight - initial.cpu()).tolist(),
                                "pinned": counters.pinned_bytes, "down": counters.down_pinned}
+
+
+def kilobytes_of(field):
+    return int(Path("/proc/self/status").read_text().partition(f"{field}:")[2].split()[0])
+
+
+def periodic_checkpoint(variant):
+    """Each step adds 1 to the state. The costs are in units of its size."""
+    if variant == "control":
+        del hemiola.torch._safetensors._Download.is_download
+    model = nn.Linear(1, 1).to(hemiola.torch.device())
+    counter, costs, resident = Average(model.weight.new_empty(16 << 20)), {}, 0
+    size, folder = counter.value.nbytes, Path("run/checkpoints/ckpt-000001")
+    run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()), state=[counter])
+    for epoch in run.epochs(2):
+        if epoch == 1:
+            costs = {"down": (counters.down_pinned + counters.down_pageable) / size,
+                     "memory": (kilobytes_of("VmHWM") - resident) * 1024 / size}
+        for step in run.loader(range(1), 1, 1, steps=10**6 if epoch else 3):
+            for _ in step:
+                model.bias.sum().backward()
+            counter.value += 1
+            if epoch == 1 and (folder / "manifest.json").exists():
+                break
+        counters.down_pinned = counters.down_pageable = 0
+        Path("/proc/self/clear_refs").write_text("5")  # resets the peak
+        resident = kilobytes_of("VmRSS")
+    [saved] = (tensor for path in folder.glob("*.safetensors")
+               for tensor in load_file(path).values() if tensor.nbytes == size)
+    return costs | {"saved": [saved.min().item(), saved.max().item()]}
 
 
 def beside_a_cpu(*precision):
