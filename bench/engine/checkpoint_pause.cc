@@ -38,7 +38,7 @@ void wait_for_disk(size_t bytes) {
 
 void measure(size_t bytes) {
   const double nominal_writing = static_cast<double>(bytes) / kDiskBytesPerSecond;
-  const TempFolder folder;
+  const test::TempFolder folder;
   std::atomic<int> saved = 0;
   std::atomic<double> writing = 0;
   const auto listener = [&](const RunEvent& event) {
