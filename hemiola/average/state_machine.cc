@@ -33,7 +33,7 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_c
             replicas.options().chunking.values) {
   if (replicas.is_borrowed()) {
     require_codec_fits(replicas.options().rule, replicas.options().codec);
-    mean_in_place_.emplace(replicas, membership_changed);
+    mean_in_place_.emplace(replicas);
     return;
   }
   strategy_ = make_strategy(replica_group_);
@@ -275,17 +275,17 @@ void AverageStateMachine::try_mean(Outbox& out) {
 // If there is a strategy, the workers have just made an IdleCall, which has collected their
 // changes.
 void AverageStateMachine::begin_mean_in_place(Outbox& out) {
-  const bool are_equal = replica_group_.state(replica_group_.local()[0]).mean->are_equal;
+  const MeanCall& call = *replica_group_.state(replica_group_.local()[0]).mean;
   std::vector<MeanInPlace::Part> parts;
   for (const WorkerId w : replica_group_.local()) {
     Replica& replica = replicas_.of(w);
-    if (!strategy_ && !are_equal) {
+    if (!strategy_ && !call.are_equal) {
       if (replica.has_started()) replica.collect_changes();
       replica.has_started() ? replica.update_rows() : replica.start_from_rows();
     }
     parts.push_back({&replica, replica_group_.state(w).mean->has_model});
   }
-  if (mean_in_place_->begin(std::move(parts), are_equal, out)) end_mean_in_place(out);
+  if (mean_in_place_->begin(std::move(parts), call, out)) end_mean_in_place(out);
 }
 
 void AverageStateMachine::end_mean_in_place(Outbox& out) {

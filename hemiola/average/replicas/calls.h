@@ -45,6 +45,9 @@ struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   // In, for borrowed replicas: all workers' replicas are equal already, so they need not be sent.
   bool are_equal = false;
+  // In, for borrowed replicas: the outer momentum must be averaged too. That is allowed only in the
+  // first MeanCall of a generation.
+  bool momenta_differ = false;
   // In, for borrowed replicas: false leaves a worker that has just joined out of the mean. That is
   // allowed only in the first MeanCall of a generation.
   bool has_model = true;

@@ -23,9 +23,8 @@ Reduction reduction_for(const ReplicaSet& replicas, Lane lane, size_t floats) {
 
 }  // namespace
 
-MeanInPlace::MeanInPlace(ReplicaSet& replicas, bool membership_changed)
+MeanInPlace::MeanInPlace(ReplicaSet& replicas)
     : replicas_(replicas),
-      momentum_is_due_(membership_changed && replicas.options().rule.has_outer_optimizer()),
       values_reduction_(reduction_for(replicas, kLaneOfMean, replicas.values())),
       statistics_reduction_(reduction_for(replicas, kLaneOfStatistics, count_statistics(replicas))),
       momentum_reduction_(reduction_for(replicas, kLaneOfOuterMomentum, replicas.values())),
@@ -34,12 +33,12 @@ MeanInPlace::MeanInPlace(ReplicaSet& replicas, bool membership_changed)
   statistics_reduction_.combine_means_exactly();
 }
 
-bool MeanInPlace::begin(std::vector<Part> parts, bool are_equal, Outbox& out) {
+bool MeanInPlace::begin(std::vector<Part> parts, const MeanCall& call, Outbox& out) {
   parts_ = std::move(parts);
-  are_equal_ = are_equal;
-  if (!are_equal) begin_values(out);
-  if (!are_equal && !statistics_.empty()) begin_statistics(out);
-  if (std::exchange(momentum_is_due_, false)) begin_momentum(out);
+  are_equal_ = call.are_equal;
+  if (!are_equal_) begin_values(out);
+  if (!are_equal_ && !statistics_.empty()) begin_statistics(out);
+  if (call.momenta_differ) begin_momentum(out);
   return try_to_finish();
 }
 

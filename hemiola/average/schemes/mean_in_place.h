@@ -2,8 +2,8 @@
 // saves, and training continues from it. With one worker in a node, it needs no memory beyond the
 // messages in flight.
 //
-// The statistics have an all-reduce of their own. So has the outer momentum, but only after a
-// membership change, because a new node lacks it.
+// The statistics have an all-reduce of their own. So has the outer momentum, but only if a
+// membership change has interrupted a round, or a new node lacks it.
 #pragma once
 
 #include <span>
@@ -24,15 +24,14 @@ class MeanInPlace {
   };
 
   // `replicas` must outlive this object.
-  MeanInPlace(ReplicaSet& replicas, bool membership_changed);
+  explicit MeanInPlace(ReplicaSet& replicas);
 
   static bool uses(uint32_t lane) {
     return lane == kLaneOfMean || lane == kLaneOfStatistics || lane == kLaneOfOuterMomentum;
   }
 
-  // begin() and on_message() return true once the mean is in the rows of all `parts`. With
-  // `are_equal`, values and statistics are not averaged.
-  bool begin(std::vector<Part> parts, bool are_equal, Outbox& out);
+  // begin() and on_message() return true once the mean is in the rows of all `parts`.
+  bool begin(std::vector<Part> parts, const MeanCall& call, Outbox& out);
   bool on_message(uint32_t lane, const Envelope& message, Outbox& out);
   // Call this when the membership changes. A mean that has begun will not be completed.
   void abandon();
@@ -44,7 +43,6 @@ class MeanInPlace {
   bool try_to_finish();
 
   ReplicaSet& replicas_;
-  bool momentum_is_due_;  // the next mean must include the momentum
   // Whether this node had a momentum of its own when the all-reduce of the momentum began.
   bool had_momentum_ = false;
   Reduction values_reduction_, statistics_reduction_, momentum_reduction_;

@@ -1,9 +1,11 @@
 #include "hemiola/runtime/rows/borrowed_replicas.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "hemiola/core/random.h"
+#include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/hash.h"
 
 namespace hemiola::runtime {
@@ -35,6 +37,21 @@ void BorrowedReplicas::start(WorkerGeneration& generation) {
   if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
   has_model_ = !generation.node.borrowed_replicas->joined_running_job();
   hash_after_mean_ = hash();
+}
+
+std::span<const std::byte> BorrowedReplicas::momentum(const WorkerGeneration& generation) {
+  ReplicaSet* const replicas = generation.node.borrowed_replicas;
+  if (!replicas || generation.averaging.is_running) return {};
+  return std::as_bytes(std::span(replicas->momentum()));
+}
+
+void BorrowedReplicas::adopt_momentum(WorkerGeneration& generation,
+                                      std::span<const std::byte> bytes) {
+  if (bytes.empty()) return;
+  std::vector<float>& own = generation.node.borrowed_replicas->momentum();
+  own.resize(generation.node.borrowed_replicas->values());
+  HEMIOLA_CHECK(bytes.size() == own.size() * sizeof(float));
+  std::memcpy(own.data(), bytes.data(), bytes.size());
 }
 
 bool BorrowedReplicas::resume_exchanges(WorkerGeneration& generation) {
@@ -91,6 +108,8 @@ bool BorrowedReplicas::average(WorkerGeneration& generation) {
   std::vector<double> sums = {has_model_ ? 1.0 : 0.0,
                               has_model_ && own_hash != hash_after_mean_ ? 1.0 : 0.0};
   append_hash_terms(own_hash, sums);
+  const size_t first_of_momentum = sums.size();
+  if (!generation.averaging.is_running) append_hash_terms(hash_bytes(momentum(generation)), sums);
   sums = generation.sum(std::move(sums));
   if (sums[0] == 0) {
     throw Error(
@@ -100,7 +119,9 @@ bool BorrowedReplicas::average(WorkerGeneration& generation) {
   }
   WorkerGeneration::Averaging& averaging = generation.averaging;
   MeanCall call;
-  call.are_equal = hashes_are_equal(std::span(sums).subspan(2), generation.place().workers());
+  const uint64_t workers = generation.place().workers();
+  call.are_equal = hashes_are_equal(std::span(sums).first(first_of_momentum).subspan(2), workers);
+  call.momenta_differ = !hashes_are_equal(std::span(sums).subspan(first_of_momentum), workers);
   call.has_model = has_model_;
   const bool any_has_changed = sums[1] > 0;
   if (!call.are_equal || any_has_changed || !averaging.is_running) {

@@ -28,6 +28,10 @@ class BorrowedReplicas {
   // REQUIRES: the arrays have the initial values or the checkpoint's, unless this process joins.
   void start(WorkerGeneration& generation);
 
+  // That of the outer optimizer, which a new node gets with the state. Empty while the scheme runs.
+  static std::span<const std::byte> momentum(const WorkerGeneration& generation);
+  static void adopt_momentum(WorkerGeneration& generation, std::span<const std::byte> bytes);
+
   // The following do nothing unless are_in_use().
 
   // For Run::replica(): calls average() if the scheme is suspended, and returns whether it was.
