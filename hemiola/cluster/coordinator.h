@@ -100,9 +100,8 @@ class Coordinator {
   std::vector<standbys::Standing> judge_machines(standbys::StateSize state, bool will_rebalance,
                                                  Instant now, Outbox& out);
 
-  // While this is set, nodes that ask to leave have to wait.
-  void defer_departures(bool defers) { defers_departures_ = defers; }
-  // They also wait, as dismissed ones do, until this has moved the rows that only they hold.
+  void set_catch_up(CatchUp catch_up) { catch_up_ = std::move(catch_up); }
+  // Nodes that leave or are dismissed wait until this has moved the rows that only they hold.
   using Drainer = std::function<Drain(std::span<const NodeId>)>;
   void drain_with(Drainer drain) { drain_ = std::move(drain); }
 
@@ -157,6 +156,7 @@ class Coordinator {
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
   void propose_first_membership(Instant now, Outbox& out);
+  bool all_have_model_but(std::span<const NodeId> nodes) const;
   void end_after_removal(size_t remaining, Instant now, Outbox& out);
   void let_hung_node_leave(NodeId node, Instant now, Outbox& out);
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
@@ -188,7 +188,7 @@ class Coordinator {
   std::set<uint64_t> warned_of_;   // the instances of processes that differ
   std::set<NodeId> need_leavers_;  // nodes that still fetch state from the leaving nodes
 
-  bool defers_departures_ = false;
+  CatchUp catch_up_;
   Drainer drain_ = [](auto) { return Drain::complete; };
   std::vector<NodeId> dismissed_;  // they are being drained
   bool has_logged_full_ = false, has_logged_absence_ = false;

@@ -130,9 +130,15 @@ void Coordinator::end_after_removal(size_t remaining, Instant now, Outbox& out) 
   end(last_removal_.result, why, now, out, last_removal_.code);
 }
 
+bool Coordinator::all_have_model_but(std::span<const NodeId> nodes) const {
+  return std::ranges::all_of(catch_up_.without_model, [&](NodeId rank) {
+    return std::ranges::count(nodes, membership_.members.at(rank.value).node) > 0;
+  });
+}
+
 // The node repeats its request with every heartbeat.
 void Coordinator::let_hung_node_leave(NodeId node, Instant now, Outbox& out) {
-  if (phase_ != Phase::running || !options_.survives_failures || defers_departures_) return;
+  if (phase_ != Phase::running || !options_.survives_failures || !all_have_model_but({})) return;
   if (planner_.is_blocked() || membership_.nodes() == 1 || !membership_.rank_of(node)) return;
   last_removal_ = {"the program of " + name_of(node) + " hung"};
   planner_.approve({.leaving = {node}});
@@ -164,7 +170,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 
 // If the job cannot continue without the nodes that have to leave, it shuts down gracefully.
 void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
-  if (phase_ != Phase::running || !shutdown_reason_.empty() || defers_departures_) return;
+  if (phase_ != Phase::running || !shutdown_reason_.empty() || !all_have_model_but({})) return;
   const auto departure = planner_.next_departure(now, out);
   if (!departure) return;
   const std::string names = names_of(departure->leaving);
@@ -206,17 +212,19 @@ std::vector<standbys::Standing> Coordinator::judge_machines(standbys::StateSize 
     if (!work_.is_training()) standbys_.on_pause(now);
   }
   const bool may_change = options_.survives_failures && phase_ == Phase::running &&
-                          !is_shutting_down() && !defers_departures_ && !planner_.is_blocked() &&
+                          !is_shutting_down() && !planner_.is_blocked() &&
                           membership_.leaving.empty();
   if (!may_change) return {};
   std::vector<standbys::Standing> standings;
   if (dismissed_.empty()) {
+    standbys_.on_replays(catch_up_.replay_seconds);
     auto changes =
         standbys_.update(planner_.joining(), planner_.asking_to_leave(), state, now, out);
     dismissed_ = std::move(changes.dismissed);
     standings = std::move(changes.standings);
   }
-  const Drain rows = dismissed_.empty() ? Drain::impossible : drain_(dismissed_);
+  if (dismissed_.empty() || !all_have_model_but(dismissed_)) return standings;
+  const Drain rows = drain_(dismissed_);
   if (rows == Drain::complete) {
     planner_.approve({.leaving = dismissed_});
     propose_membership(now, out);

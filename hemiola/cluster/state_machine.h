@@ -98,8 +98,7 @@ class ClusterStateMachine : public StateMachine {
   void set_replacement_time(Duration time) { options_.replacement_time = time; }
   // On the leader: whether the job has been asked to stop.
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
-  // While this is set on the leader, nodes that ask to leave have to wait.
-  void defer_departures(bool defers) { defers_departures_ = defers; }
+  void set_catch_up(CatchUp catch_up) { catch_up_ = std::move(catch_up); }  // on the leader
   // Call this in each generation, before the node is ready. All members then learn of it with the
   // progress log, even if this node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
@@ -297,7 +296,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<Blocked> blocked_;
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
-  bool defers_departures_ = false;
+  CatchUp catch_up_;
   std::atomic<bool> wants_pause_ = false;
   NodeLink node_;
   bool was_hung_ = false;  // it has asked to leave for that reason

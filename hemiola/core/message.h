@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 50;
+inline constexpr uint16_t kWireVersion = 51;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -133,6 +133,9 @@ enum class Kind : uint16_t {
   save_state = 0x0530,           // tells a node to offer its state to other nodes
   state_offer = 0x0531,          // they may fetch it
   state_received = 0x0532,       // the node has the whole state
+  state_request = 0x0533,        // a new node has no donor
+  rounding_grid = 0x0534,        // for a new node, before its first open_step
+  replay_time = 0x0535,          // how fast a late member catches up
   local_step_begun = 0x0540,     // a node begins a local step
   local_step_plan = 0x0541,      // the node's micro-batches in a local step
   // Tables in exact steps (steps/rows/exchange.h).

@@ -3,7 +3,11 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <set>
 #include <vector>
+
+#include "hemiola/core/types.h"
 
 namespace hemiola {
 
@@ -43,6 +47,14 @@ struct StepSample {
   bool is_untypical = false;
   bool has_ended = true;  // if not, its all-reduce has just begun
   double fraction = 1;    // of a pass, which may be too long to wait for
+};
+
+// How far the new nodes have come, by rank.
+struct CatchUp {
+  // While there are any, no other node may leave, because it may be the last one with the model.
+  std::set<NodeId> without_model;
+  // The least time in which a late member has replayed a step, once it has replayed several.
+  std::map<NodeId, double> replay_seconds;
 };
 
 }  // namespace hemiola

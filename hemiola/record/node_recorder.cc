@@ -57,6 +57,12 @@ void NodeRecorder::observe_pause(Instant began, bool has_averaged) {
                            (now - began).seconds()});
 }
 
+void NodeRecorder::add_to_pause_of_join(Duration lost) {
+  const std::lock_guard lock(mutex_);
+  if (observations_.size() < kMaxWaitingObservations)
+    observations_.push_back({Observation::Kind::wait_for_newcomer, now_(), {}, lost.seconds()});
+}
+
 void NodeRecorder::observe_restart(double paused_seconds) {
   const std::lock_guard lock(mutex_);
   observations_.push_back({Observation::Kind::restart, now_(), {}, paused_seconds});
@@ -181,6 +187,7 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
     if (kind == Observation::Kind::end_of_pause) own_.end_pause(time);
     if (kind == Observation::Kind::pause || kind == Observation::Kind::mean)
       own_.add_pause({std::max(time - length, 0.0), time}, kind == Observation::Kind::mean);
+    if (kind == Observation::Kind::wait_for_newcomer) own_.add_to_pause_of_join(length);
     if (kind == Observation::Kind::restart)
       own_.add_incident({Incident::Kind::restarted, time, 0, length});
   }

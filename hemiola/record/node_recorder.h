@@ -43,6 +43,7 @@ class NodeRecorder {
   void observe(const RunEvent& event);
   // The workers have just ended a pause between two steps. See ProcessRecorder::add_pause().
   void observe_pause(Instant began, bool has_averaged);
+  void add_to_pause_of_join(Duration lost);  // of the latest one
   void observe_restart(double paused_seconds);
   void set_table_names(std::vector<std::string> names);
   void set_machines(std::vector<MachineFacts> machines);
@@ -95,6 +96,7 @@ class NodeRecorder {
       plotted_metric,
       checkpoint,
       end_of_pause,
+      wait_for_newcomer,
       pause,
       mean,
       restart

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <ranges>
 
 namespace hemiola::record {
 namespace {
@@ -95,6 +96,17 @@ void ProcessRecorder::end_pause(double time) {
     changes_.incidents = true;
   }
   last_pause_ended_ = time + 1e-6;  // the margin exceeds any rounding error
+}
+
+void ProcessRecorder::add_to_pause_of_join(double seconds) {
+  std::optional<double> time;  // one change may have several incidents
+  for (Incident& incident : process_.incidents | std::views::reverse) {
+    if (!time && incident.kind == Incident::Kind::joined) time = incident.time;
+  }
+  for (Incident& incident : process_.incidents) {
+    if (incident.changes_membership() && incident.time == time) incident.pause_seconds += seconds;
+  }
+  changes_.incidents = true;
 }
 
 void ProcessRecorder::add_pause(TimeRange pause, bool has_averaged) {

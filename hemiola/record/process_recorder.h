@@ -41,6 +41,7 @@ class ProcessRecorder {
   // A membership change within the pause is the reason for all of it. One since the last mean of
   // the replicas is the reason for this one.
   void add_pause(TimeRange pause, bool has_averaged);
+  void add_to_pause_of_join(double seconds);
   // Sets `pause_seconds` of the incidents since the last call, other than checkpoints.
   void end_pause(double time);
 

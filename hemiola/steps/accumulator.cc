@@ -343,10 +343,15 @@ void Accumulator::copy_result(const MappedSegment& from, Chunk chunk) {
   });
 }
 
+void Accumulator::keep_result(Chunk chunk) const {
+  if (copy_) std::ranges::copy(result(chunk), copy_ + chunk.first);
+}
+
 void Accumulator::mark_not_finite(const StepOutcome& outcome) {
   for (size_t tensor = 0; tensor < outcome.largest.size(); ++tensor) {
     if (outcome.largest[tensor] != kNotFinite) continue;
     std::ranges::fill(result(tensor), std::numeric_limits<float>::quiet_NaN());
+    keep_result(chunk_of(tensor));
   }
 }
 

@@ -93,13 +93,20 @@ class Accumulator {
                    const OpenStep& open);
   void copy_result(const MappedSegment& from, Chunk chunk);
 
+  // A late member keeps each result in an array of size() values. Null turns that off.
+  void keep_results_in(float* copy) { copy_ = copy; }
+  void keep_result(Chunk chunk) const;  // once it is complete; in any thread
+
   // Fills a tensor's result with NaN if any contribution to it was not finite.
   void mark_not_finite(const StepOutcome& outcome);
 
   std::span<float> result(Chunk chunk) const {
     return {reinterpret_cast<float*>(segment_.get() + result_offset(chunk)), chunk.count};
   }
-  std::span<float> result(size_t tensor) const { return result(chunk_of(tensor)); }
+  std::span<float> result(size_t tensor, float* copy = nullptr) const {
+    const Chunk chunk = chunk_of(tensor);
+    return copy ? std::span(copy + chunk.first, chunk.count) : result(chunk);
+  }
 
  private:
   bool is_fixed() const { return options_.precision == SumPrecision::fixed64; }
@@ -157,6 +164,7 @@ class Accumulator {
   SharedMemory* shared_ = nullptr;
   std::shared_ptr<Arena<std::byte>> arena_;
   bool is_kept_in_place_ = false;
+  float* copy_ = nullptr;
 };
 
 }  // namespace hemiola::steps

@@ -33,10 +33,25 @@ bool arrivals_match(const Arrival& a, const Arrival& b) {
          (a.loop == b.loop || a.loop.empty() || b.loop.empty());
 }
 
+uint64_t hash_of_state(const ResultDigest& model, const RestOfState& rest) {
+  return mix(model.hash, rest.hash);
+}
+
 }  // namespace
 
+void ArrivalBarrier::open_step(uint64_t step) {
+  std::erase_if(late_, [step](const auto& entry) { return entry.second <= step; });
+}
+
+bool ArrivalBarrier::have_all_arrived_but(const std::set<NodeId>& nodes) const {
+  const auto is_absent = [this](NodeId node) { return !arrived_.contains(node) && !is_late(node); };
+  const auto absent = static_cast<size_t>(std::ranges::count_if(nodes, is_absent));
+  return absent > 0 && arrived_.size() + absent == awaited();
+}
+
 std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
-                                                                   const Arrival& arrival) {
+                                                                   const Arrival& arrival,
+                                                                   bool has_work) {
   if (position_ && !arrivals_match(arrival, *position_)) {
     return Mismatch{std::max(node, most_senior_),
                     fmt::format("{} has reached {}, but {} has reached {}; all nodes "
@@ -46,6 +61,18 @@ std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
                                 jury_.name_of(node), position_text(arrival),
                                 jury_.name_of(most_senior_), position_text(*position_))};
   }
+  if (!arrival.is_step()) late_.clear();
+  if (!position_) answer_.has_late_members = has_late_members();
+  if (is_late(node) && has_compared_) {
+    const uint64_t hash = hash_of_state(arrival.model.value_or(ResultDigest{}), arrival.rest);
+    const auto is_equal = [hash](const auto& entry) { return entry.second == hash; };
+    if (!has_work || std::ranges::none_of(hashes_, is_equal)) {
+      late_[node] = arrival.steps_done + 1;
+      return {};
+    }
+    hashes_[node] = hash;
+  }
+  late_.erase(node);
   if (!position_ || node < most_senior_) {
     position_ = arrival;
     most_senior_ = node;
@@ -58,6 +85,7 @@ std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
   can_afford_repair_ = can_afford_repair_ && arrival.can_afford_repair;
   jury_.note_promise(arrival.promises_equal_bits);
   wants_pause_ = wants_pause_ || arrival.wants_pause;
+  arrived_.insert(node);
   waiting_.push_back(node);
   return {};
 }
@@ -65,7 +93,7 @@ std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
 void ArrivalBarrier::on_state_received(NodeId node, Instant now) {
   need_state_.erase(node);
   if (need_state_.empty() && std::exchange(donor_, std::nullopt))
-    time_of_transfers_ = time_of_transfers_ + (now - transfer_began_);
+    answer_.time_of_transfers = answer_.time_of_transfers + (now - transfer_began_);
 }
 
 void ArrivalBarrier::request_transfer(NodeId donor, Instant now, Outbox& out) {
@@ -77,8 +105,7 @@ void ArrivalBarrier::request_transfer(NodeId donor, Instant now, Outbox& out) {
 
 std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
   if (models_.empty()) return std::nullopt;
-  hashes_.clear();
-  for (const auto& [node, model] : models_) hashes_[node] = mix(model.hash, rests_.at(node).hash);
+  for (const auto& [node, model] : models_) hashes_[node] = hash_of_state(model, rests_.at(node));
   // Before the first step, models differ simply because their initial values were random. The
   // first node then wins, because it may be the only one that has loaded pretrained weights.
   const uint64_t steps = position_->steps_done;
@@ -119,7 +146,7 @@ std::vector<NodeId> ArrivalBarrier::take_released(Instant now, Outbox& out) {
     const auto donor = std::ranges::find(waiting_, earlier_donor_.value_or(waiting_.front()));
     if (donor != waiting_.end()) request_transfer(*donor, now, out);
   }
-  const bool all_have_arrived = released_ + waiting_.size() == jury_.nodes();
+  const bool all_have_arrived = arrived_.size() == awaited();
   if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) {
     if (const auto donor = compare_models(out)) request_transfer(*donor, now, out);
   }
@@ -140,10 +167,12 @@ std::vector<NodeId> ArrivalBarrier::take_released(Instant now, Outbox& out) {
 void ArrivalBarrier::end() {
   position_.reset();
   released_ = 0;
+  arrived_.clear();
   models_.clear();
+  hashes_.clear();
   repair_ = Repair::none;
   can_afford_repair_ = true;
-  time_of_transfers_ = {};
+  answer_ = {};
   has_compared_ = wants_pause_ = false;
 }
 

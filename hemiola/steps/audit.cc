@@ -15,7 +15,7 @@ Audit::Audit(Jury& jury, std::map<NodeId, uint64_t> models, uint64_t step, uint3
              Outbox& out)
     : jury_(jury), models_(std::move(models)), step_(step), micro_batches_(micro_batches) {
   std::set<NodeId> all;
-  for (NodeId node{0}; node.value < jury.nodes(); ++node.value) all.insert(node);
+  for (const auto& [node, hash] : models_) all.insert(node);
   ask(all, out);
 }
 

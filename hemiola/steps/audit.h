@@ -28,7 +28,7 @@ class Audit {
   static constexpr uint32_t kRoundsToConvict = 20;
   static constexpr uint32_t kRoundsToAcquit = 32;  // in a row, without a large distance
 
-  // Asks all nodes. `models` has a hash of each one's model, and `jury` must outlive this.
+  // Asks the nodes in `models`, which has a hash of each one's model. `jury` must outlive this.
   Audit(Jury& jury, std::map<NodeId, uint64_t> models, uint64_t step, uint32_t micro_batches,
         Outbox& out);
 

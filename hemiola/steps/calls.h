@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -36,10 +37,25 @@ struct StepCall : Call {
   Op op;
 };
 
+// The engine's part of a program's state, before a step.
+struct StepStart {
+  OpenStep open;
+  Bytes grid;  // RoundingGrid::state()
+};
+
+struct CommittedStep {
+  StepOutcome outcome;
+  StepStart next;
+  // Of the result, if the node was late. It lasts until the program arrives at the next step.
+  float* copy = nullptr;
+};
+
 // Waits until the node has the model, or is offered one.
 struct AwaitState : StepCall {
   AwaitState() : StepCall(Op::await_state) {}
+  bool knows_donors = false;        // then it waits only until the job is known to have the model
   std::optional<StateOffer> offer;  // out
+  StepStart start;                  // out
 };
 
 // Announces the step or operation (arrival_barrier.h). Unless the answer is `proceed`, the program
@@ -49,7 +65,7 @@ struct Arrive : StepCall {
     proceed,
     save_state,   // hold a snapshot, and call OfferState
     fetch_state,  // fetch the snapshot of `offer`, call AcceptState, and load it
-    committed,    // the program is at a step that is already committed
+    committed,    // the program is at a step that is already committed; call NextMicroBatch
   };
 
   Arrive() : StepCall(Op::arrive) {}
@@ -59,7 +75,7 @@ struct Arrive : StepCall {
   StateOffer offer;                     // out
   std::vector<Conviction> convictions;  // out: those since the last arrival
   std::optional<OtherBits> other_bits;  // out: likewise
-  Duration time_of_transfers;           // out: see Proceed
+  Proceed proceed;                      // out
 };
 
 // The node must hold the snapshot until its program proceeds.
@@ -70,16 +86,16 @@ struct OfferState : StepCall {
 
 // From this call on the node has the model.
 struct AcceptState : StepCall {
-  explicit AcceptState(Bytes its_grid) : StepCall(Op::accept_state), grid(std::move(its_grid)) {}
-  Bytes grid;  // RoundingGrid::state()
+  AcceptState() : StepCall(Op::accept_state) {}
 };
 
 // Waits for a micro-batch of `step` to compute, or for the commit of that step.
 struct NextMicroBatch : StepCall {
   NextMicroBatch() : StepCall(Op::next) {}
   uint64_t step = 0;
-  // Out: the single micro-batch to compute, or nothing if the step is committed.
+  // Out: either the single micro-batch to compute, or the commit.
   std::optional<Assignment> assignment;
+  std::shared_ptr<const CommittedStep> committed;
   bool is_audit = false;  // out: AnswerAudit follows instead of a claim
 };
 

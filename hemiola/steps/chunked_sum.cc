@@ -183,6 +183,7 @@ bool ChunkedSum::finish_owned_chunks(Outbox& out) {
     auto& [number, terms, partial_sums, message] = additions[i];
     message = accumulator_.finish(step_.chunks[number], std::move(terms), partial_sums,
                                   *step_.outcome, step_.open, machines_.count() > 1);
+    accumulator_.keep_result(step_.chunks[number]);
   });
   for (auto& [number, terms, partial_sums, message] : additions) {
     require_well_formed(message.has_value());
@@ -210,6 +211,7 @@ bool ChunkedSum::store_results() {
         const auto& [number, message] = step_.results[i];
         is_well_formed[i] =
             accumulator_.take_result(step_.chunks[number], message, *step_.outcome, step_.open);
+        accumulator_.keep_result(step_.chunks[number]);
       });
   for (size_t i = 0; i < count; ++i, step_.results.pop_front()) {
     require_well_formed(is_well_formed[i]);
@@ -235,7 +237,10 @@ bool ChunkedSum::copy_from_neighbour(Outbox& out) {
   }
   const MappedSegment& segment = machines_.neighbours().at(neighbour);
   parallel_for_(chunks.size(), chunks.size() * chunk_values_ * sizeof(float),
-                [&](size_t i, size_t) { accumulator_.copy_result(segment, chunks[i]); });
+                [&](size_t i, size_t) {
+                  accumulator_.copy_result(segment, chunks[i]);
+                  accumulator_.keep_result(chunks[i]);
+                });
   if (number == step_.chunks.size()) {
     number = 0;
     step_.slices_to_copy.pop_front();

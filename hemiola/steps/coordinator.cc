@@ -19,17 +19,20 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
     sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
     are_measured = are_measured && estimates.speed_of(node).settled() > 0;
   }
-  sample_.is_untypical = !is_warm_ || audit_ || (rows_ && rows_->is_copying());
+  sample_.is_untypical =
+      !is_warm_ || audit_ || barrier_.has_late_members() || (rows_ && rows_->is_copying());
   sample_.has_ended = has_ended;
   cluster_.on_step(sample_, now);
   if (!has_ended) return;
   std::ranges::fill(sample_.nodes, NodeSpeed{});
   last_step_ended_ = now;
+  if (barrier_.has_late_members()) return;
   ++steps_ended_;
   // The first local steps are planned at once.
   const uint64_t least =
       sample_.work.kind == StepWork::Kind::local ? 2 * LocalPlanner::kLookAhead : 1;
   is_warm_ = steps_ended_ >= (are_measured ? least : kMostWarmUpSteps);
+  if (is_warm_ && !audit_) newcomers_.clear();
 }
 
 Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
@@ -41,7 +44,8 @@ Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
       jury_(members, options.only_warns),
       scheduler_(nodes_, options.tuning.time_between_assignments),
       sample_{.nodes = std::vector<NodeSpeed>(nodes_)} {
-  cluster_.defer_departures(true);
+  for (NodeId node{0}; node.value < nodes_; ++node.value) catch_up_.without_model.insert(node);
+  cluster_.on_catch_up(catch_up_);
   if (!options.tables.empty()) rows_.emplace(options, members);
 }
 
@@ -56,11 +60,18 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     case Kind::arrival:
       on_arrival(message.from, decode<Arrival>(message.body), now, out);
       break;
+    case Kind::state_request:  // they were admitted together, so none of them has a donor
+      for (const NodeId node : catch_up_.without_model) barrier_.on_state_request(node);
+      break;
     case Kind::state_received:
+      catch_up_.without_model.erase(message.from);
       barrier_.on_state_received(message.from, now);
       planner_->set_has_model(message.from, true);
-      cluster_.defer_departures(!barrier_.all_have_model());
+      cluster_.on_catch_up(catch_up_);
       break;
+    case Kind::replay_time:
+      catch_up_.replay_seconds[message.from] = decode<ReplayTime>(message.body).shortest.seconds();
+      return cluster_.on_catch_up(catch_up_);
     case Kind::local_step_begun:
       return on_local_step(message.from, decode<LocalStepBegun>(message.body), now, out);
     case Kind::claim:
@@ -86,50 +97,63 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     case Kind::has_result: {
       if (rows_) on_row_result(message.from, decode<RowResult>(message.body), out);
       if (has_failed_) return;
-      const uint32_t needed = options_.tuning.sabotage == Sabotage::commits_early ? 1 : nodes_;
-      if (outcome_ && ++nodes_with_result_ == needed) commit(now, out);
+      if (outcome_ && ++nodes_with_result_ == results_needed()) commit(now, out);
       break;
     }
     default:
       require_well_formed(false);
   }
   advance(now, out);
+  measure_wait_for_newcomers(now, out);
 }
 
 void Coordinator::on_timer(Instant now, Outbox& out) {
   if (timer_ && *timer_ <= now) timer_.reset();
   advance(now, out);
+  measure_wait_for_newcomers(now, out);
 }
 
 void Coordinator::resume(Instant now, Outbox& out) {
-  const auto progress_of = [](const auto& entry) {
-    const StepStatus& status = entry.second;
-    return std::tuple(status.has_model, status.open.step, status.open.repeats);
-  };
-  const auto furthest = std::ranges::max_element(statuses_, {}, progress_of);
-  if (!furthest->second.has_model) {
+  if (std::ranges::none_of(statuses_, [](const auto& entry) { return entry.second.has_model; })) {
     return fail({"all nodes that had the model have failed before a new node had received it; "
                  "continue from the last checkpoint with --resume",
                  ErrorCode::state_lost},
                 out);
   }
+  const Sabotage sabotage = options_.tuning.sabotage;
+  const auto progress_of = [sabotage](const auto& entry) {
+    const StepStatus& status = entry.second;
+    const bool is_ignored = sabotage == Sabotage::ignores_late_commit && status.late_steps > 0;
+    return std::tuple(status.knows_job && !is_ignored, status.open.step, status.open.repeats);
+  };
+  const auto furthest = std::ranges::max_element(statuses_, {}, progress_of);
   open_ = furthest->second.open;
   for (auto& entry : statuses_) {
-    if (!entry.second.has_model) barrier_.set_lacks_model(entry.first);
-    if (entry.second.has_offered_state) barrier_.set_has_offered_state(entry.first);
-    needs_audit_ = needs_audit_ || entry.second.needs_audit;
+    take_status(entry.first, entry.second, out);
     if (rows_)
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
   }
+  barrier_.open_step(open_.step);
   resume_planning(out);
   if (rows_) rows_->on_speeds(micro_batch_seconds(), now, true);
   if (auto failure = rows_ ? rows_->resume(now, out) : std::nullopt)
     return fail(std::move(*failure), out);
   statuses_.clear();
-  cluster_.defer_departures(!barrier_.all_have_model());
+  cluster_.on_catch_up(catch_up_);
   send_to_all(Kind::open_step, encode(open_), out);
+}
+
+// No step is committed without a new node, so this node's grid is that of the open step.
+void Coordinator::take_status(NodeId node, const StepStatus& status, Outbox& out) {
+  if (status.has_model) catch_up_.without_model.erase(node);
+  if (status.is_newcomer) newcomers_.insert(node);
+  if (status.needs_audit) unaudited_.insert(node);
+  if (status.has_offered_state) barrier_.set_has_offered_state(node);
+  barrier_.set_late(node, (status.knows_job ? status.open.step : open_.step) + status.late_steps);
+  if (!status.knows_job && options_.tuning.sabotage != Sabotage::forgets_grid)
+    out.send(node, Kind::rounding_grid, accumulator_.grid().state());
 }
 
 std::vector<double> Coordinator::micro_batch_seconds() const {
@@ -174,8 +198,13 @@ void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, 
 }
 
 void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out) {
+  if (arrival.is_step() && arrival.steps_done < open_.step) return;  // it has crossed the commit
+  if (catch_up_.replay_seconds.erase(node) > 0) cluster_.on_catch_up(catch_up_);
   const bool is_first = !barrier_.position();
-  if (auto mismatch = barrier_.on_arrival(node, arrival)) {
+  if (options_.tuning.sabotage == Sabotage::skips_late_audit && barrier_.is_late(node))
+    unaudited_.erase(node);
+  if (auto mismatch =
+          barrier_.on_arrival(node, arrival, is_first || !(audit_ || are_all_reported()))) {
     has_failed_ = true;  // the others wait until that node's failure ends the generation or the job
     return out.send(mismatch->junior, Kind::steps_failed,
                     encode(StepsFailed{std::move(mismatch->why)}));
@@ -213,12 +242,22 @@ void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
 }
 
 bool Coordinator::is_audit_due(Instant now) const {
-  if (nodes_ == 1 || !are_audits_useful_ || !barrier_.have_all_compared()) return false;
+  if (!are_audits_useful_ || !barrier_.have_all_compared() || barrier_.hashes().size() < 2)
+    return false;
+  if (std::ranges::any_of(unaudited_, [this](NodeId node) { return !barrier_.is_late(node); }))
+    return true;
   double slowest = 0;
   for (NodeId node{0}; node.value < nodes_; ++node.value)
     slowest = std::max(slowest, scheduler_.speed_of(node).seconds());
-  return needs_audit_ || (now - last_audit_).seconds() * options_.tuning.audit_budget >=
-                             slowest * rounds_of_last_audit_;
+  return (now - last_audit_).seconds() * options_.tuning.audit_budget >=
+         slowest * rounds_of_last_audit_;
+}
+
+void Coordinator::begin_audit(const std::vector<NodeId>& released, Instant now, Outbox& out) {
+  audit_.emplace(jury_, barrier_.hashes(), open_.step, barrier_.position()->micro_batches, out);
+  last_audit_ = now;
+  idle_after_audit_ = {released.begin(), released.end()};
+  std::erase_if(unaudited_, [this](NodeId node) { return !barrier_.is_late(node); });
 }
 
 void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out) {
@@ -228,19 +267,21 @@ void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, 
   if (!audit_ || !audit_->is_open())
     return second_opinions_.on_answer(node, std::move(answer), out);
   // It need not wait for the others, because its sum would be dropped with it.
-  if (audit_->rounds() == 1) scheduler_.set_idle(node);
+  if (idle_after_audit_.erase(node) > 0) scheduler_.set_idle(node);
+  if (is_audit_of_newcomers() && !newcomers_.contains(node) && !waits_for_newcomers_since_)
+    cluster_.add_to_pause(seconds(answer.spent.seconds() / (nodes_ - newcomers_.size())));
   audit_->on_answer(node, std::move(answer.digest), out);
   are_audits_useful_ = audit_->was_useful();
   rounds_of_last_audit_ = audit_->rounds();
   if (!audit_->needs_equal_models()) return;
   barrier_.insist_on_repair();
-  needs_audit_ = true;
+  unaudited_.insert(node);
 }
 
 void Coordinator::on_sum_discarded(NodeId node, Instant now) {
   require_well_formed(second_opinions_.is_suspect(node));
   second_opinions_.on_sum_discarded();
-  needs_audit_ = true;
+  unaudited_.insert(node);
   std::erase_if(reports_, [node](const auto& entry) { return entry.second.sender == node; });
   sample_.nodes[node.value].micro_batches = 0;
   assign_again(now);
@@ -249,7 +290,7 @@ void Coordinator::on_sum_discarded(NodeId node, Instant now) {
 void Coordinator::assign_again(Instant now) {
   open_scheduler(now);
   for (NodeId node{0}; node.value < nodes_; ++node.value) {
-    if (!second_opinions_.is_suspect(node)) scheduler_.set_idle(node);
+    if (!second_opinions_.is_suspect(node) && !barrier_.is_late(node)) scheduler_.set_idle(node);
   }
 }
 
@@ -257,22 +298,18 @@ void Coordinator::advance(Instant now, Outbox& out) {
   if (has_failed_ || outcome_ || !barrier_.position()) return;
   const Arrival position = *barrier_.position();
   const std::vector<NodeId> released = barrier_.take_released(now, out);
-  for (const NodeId node : released)
-    out.send(node, Kind::proceed, encode(Proceed{barrier_.time_of_transfers()}));
+  for (const NodeId node : released) out.send(node, Kind::proceed, encode(barrier_.answer()));
   if (!position.is_step()) {
     if (barrier_.all_have_proceeded()) barrier_.end();
     return;
   }
   if (!released.empty() && is_audit_due(now)) {
-    audit_.emplace(jury_, barrier_.hashes(), open_.step, position.micro_batches, out);
-    last_audit_ = now;
-    needs_audit_ = false;
+    begin_audit(released, now, out);
   } else {
     for (const NodeId node : released) scheduler_.set_idle(node);
   }
   // The sum overwrites the last step's result, so all programs must have finished with that.
-  if (barrier_.all_have_proceeded() && reports_.size() == position.micro_batches &&
-      !(audit_ && audit_->is_open()) &&
+  if (barrier_.all_have_proceeded() && are_all_reported() && !(audit_ && audit_->is_open()) &&
       second_opinions_.confirm(open_, reports_, scheduler_, out)) {
     begin_sum_or_repeat(now, out);
     if (outcome_) return;
@@ -282,17 +319,42 @@ void Coordinator::advance(Instant now, Outbox& out) {
     out.send(node, Kind::assignment, encode(assignment));
   }
   for (const NodeId node : decisions.revocations) out.send(node, Kind::revoke_lease, {});
-  if (decisions.ask_again && (!timer_ || *decisions.ask_again < *timer_)) {
-    timer_ = decisions.ask_again;
-    out.wake_at(StateMachineId::steps, *timer_, 0);
-  }
+  if (decisions.ask_again) wake_by(*decisions.ask_again, out);
+}
+
+bool Coordinator::are_all_reported() const {
+  return reports_.size() == barrier_.position()->micro_batches;
+}
+
+bool Coordinator::is_audit_of_newcomers() const {
+  return audit_ && audit_->is_open() &&
+         std::ranges::any_of(newcomers_, [this](NodeId node) { return !barrier_.is_late(node); });
+}
+
+void Coordinator::measure_wait_for_newcomers(Instant now, Outbox& out) {
+  if (const auto since = std::exchange(waits_for_newcomers_since_, std::nullopt))
+    cluster_.add_to_pause(now - *since);
+  if (newcomers_.empty() || !barrier_.position() || outcome_) return;
+  const bool waits = barrier_.have_all_arrived_but(newcomers_)
+                         ? barrier_.is_anyone_waiting() || are_all_reported()
+                         : are_all_reported() && is_audit_of_newcomers();
+  if (!waits) return;
+  waits_for_newcomers_since_ = now;
+  wake_by(now + seconds(1), out);  // the wait may end with the generation
+}
+
+void Coordinator::wake_by(Instant when, Outbox& out) {
+  if (timer_ && *timer_ <= when) return;
+  timer_ = when;
+  out.wake_at(StateMachineId::steps, when, 0);
 }
 
 // The reports are added in the order of the micro-batches, so the totals are reproducible too.
 StepOutcome Coordinator::outcome_of_reports() const {
   StepOutcome outcome{.micro_batches = static_cast<uint32_t>(reports_.size()),
                       .largest = std::vector<Exponent>(options_.tensors.size(), kUnused),
-                      .pause = barrier_.anyone_wants_pause() || cluster_.wants_pause()};
+                      .pause = cluster_.wants_pause() ||
+                               (barrier_.anyone_wants_pause() && !barrier_.has_late_members())};
   StepTotals& totals = outcome.totals;
   for (const auto& [index, report] : reports_) {
     totals.examples += report.examples;
@@ -365,6 +427,12 @@ void Coordinator::on_row_result(NodeId node, const RowResult& result, Outbox& ou
   fail({why, ErrorCode::disputed}, out);
 }
 
+uint32_t Coordinator::results_needed() const {
+  const Sabotage sabotage = options_.tuning.sabotage;
+  if (sabotage == Sabotage::commits_early) return 1;
+  return nodes_ - (sabotage == Sabotage::commits_without_late && barrier_.has_late_members());
+}
+
 void Coordinator::commit(Instant now, Outbox& out) {
   report_step(scheduler_, true, now);
   if (rows_) rows_->on_speeds(micro_batch_seconds(), now, false);
@@ -380,6 +448,7 @@ void Coordinator::commit(Instant now, Outbox& out) {
   audit_.reset();
   second_opinions_.end_step();
   barrier_.end();
+  barrier_.open_step(open_.step);
   send_to_all(Kind::open_step, encode(open_), out);
 }
 

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,10 +30,10 @@ namespace hemiola::steps {
 struct ClusterLink {
   // For a stop or an admission. A program could say so only at the start of the next step.
   std::function<bool()> wants_pause = [] { return false; };
-  // Nodes that ask to leave must wait while new nodes lack the model, because a leaving node might
-  // be the last one that has it.
-  std::function<void(bool)> defer_departures = [](bool) {};
+  std::function<void(const CatchUp&)> on_catch_up = [](const CatchUp&) {};
   std::function<void(const StepSample&, Instant)> on_step = [](const StepSample&, Instant) {};
+  // The others have lost that much time because of the nodes that joined last.
+  std::function<void(Duration)> add_to_pause = [](Duration) {};
 };
 
 class Coordinator {
@@ -51,6 +52,7 @@ class Coordinator {
  private:
   // Continues the training from the statuses of all nodes.
   void resume(Instant now, Outbox& out);
+  void take_status(NodeId node, const StepStatus& status, Outbox& out);
   void resume_planning(Outbox& out);
   std::vector<double> micro_batch_seconds() const;  // by node; 0 if unknown
   void on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out);
@@ -60,9 +62,14 @@ class Coordinator {
   void on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out);
   void on_sum_discarded(NodeId node, Instant now);
   bool is_audit_due(Instant now) const;
+  void begin_audit(const std::vector<NodeId>& released, Instant now, Outbox& out);
   // Lets waiting nodes continue and assigns micro-batches. Calls begin_sum_or_repeat() once all
   // nodes are in the step and all its micro-batches are reported.
   void advance(Instant now, Outbox& out);
+  bool are_all_reported() const;  // REQUIRES: a node has arrived
+  bool is_audit_of_newcomers() const;
+  void measure_wait_for_newcomers(Instant now, Outbox& out);
+  void wake_by(Instant when, Outbox& out);
   void open_scheduler(Instant now);
   void assign_again(Instant now);  // the micro-batches that are not in `reports_`
   StepOutcome outcome_of_reports() const;
@@ -70,6 +77,7 @@ class Coordinator {
   void begin_sum_or_repeat(Instant now, Outbox& out);
   void begin_sum(StepOutcome outcome, Instant now, Outbox& out);
   void on_row_result(NodeId node, const RowResult& result, Outbox& out);
+  uint32_t results_needed() const;
   void commit(Instant now, Outbox& out);
   // Completes sample_ with the estimates of the scheduler or the planner, and passes it on.
   void report_step(const auto& estimates, bool has_ended, Instant now);
@@ -83,7 +91,7 @@ class Coordinator {
   std::optional<RowPlanner> rows_;  // if the job has tables
   Jury jury_;
   ArrivalBarrier barrier_{jury_};
-  SecondOpinions second_opinions_{jury_};
+  SecondOpinions second_opinions_{jury_, barrier_};
   MicroBatchScheduler scheduler_;
   std::optional<LocalPlanner> planner_;                  // set once all statuses have arrived
   std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
@@ -92,7 +100,10 @@ class Coordinator {
   uint32_t steps_ended_ = 0;
   bool is_warm_ = false;  // see StepSample::is_untypical
   Instant last_step_ended_;
-  bool needs_audit_ = false;  // because of a node's status, or of a discarded sum
+  CatchUp catch_up_;
+  std::set<NodeId> newcomers_;  // until the steps are warm
+  std::optional<Instant> waits_for_newcomers_since_;
+  std::set<NodeId> unaudited_;  // because of their status, or of a discarded sum
   bool are_audits_useful_ = true;
   Instant last_audit_;  // or when the generation began
   uint32_t rounds_of_last_audit_ = 1;
@@ -101,6 +112,7 @@ class Coordinator {
   StepSample sample_;
   OpenStep open_;
   std::optional<Audit> audit_;
+  std::set<NodeId> idle_after_audit_;       // the others had begun the step before it
   std::map<uint32_t, SentReport> reports_;  // by micro-batch
   std::optional<StepOutcome> outcome_;      // set during the all-reduce
   uint32_t nodes_with_result_ = 0;

@@ -91,7 +91,7 @@ void RoundingGrid::commit(std::span<const uint8_t> magnitudes, const StepOutcome
       blocks_in_use_ += magnitudes[block] > 0;
     }
   }
-  previous_ = std::exchange(state_, std::move(next).freeze());
+  state_ = std::move(next).freeze();
 }
 
 void RoundingGrid::load(std::span<const std::byte> state) {

@@ -69,7 +69,6 @@ class RoundingGrid {
   size_t blocks_in_use() const { return blocks_in_use_; }
 
   const Bytes& state() const { return state_; }
-  const Bytes& state_before_commit() const { return previous_; }
   // Throws Error if the size is wrong.
   void load(std::span<const std::byte> state);
 
@@ -81,7 +80,7 @@ class RoundingGrid {
 
   const int bits_;
   std::vector<size_t> starts_;  // the first block of each tensor, and the end of the last one
-  Bytes state_, previous_;
+  Bytes state_;
   size_t blocks_in_use_ = 0;
 };
 

@@ -71,11 +71,14 @@ struct StepStatus {
   double micro_batch_seconds = 0;  // as far as they are known
   bool needs_audit = false;        // it has had none, or its last one was interrupted
   bool has_offered_state = false;  // at the position at which its program still waits
+  bool knows_job = true;           // if not, `open` is meaningless, and it lacks the grid
+  bool is_newcomer = false;        // see ResultDigest
+  uint32_t late_steps = 0;         // for how many more it may be late
   RowStatus rows = {};
 
   auto fields() {
     return std::tie(has_model, open, added, planning, micro_batch_seconds, needs_audit,
-                    has_offered_state, rows);
+                    has_offered_state, knows_job, is_newcomer, late_steps, rows);
   }
 };
 
@@ -109,8 +112,18 @@ struct Arrival {
 // Kind::proceed, leader -> node, answers an Arrival.
 struct Proceed {
   Duration time_of_transfers;  // of states, so far at this position
+  // At this step. The programs then keep their copies of the state, and compare their models again
+  // at the next.
+  bool has_late_members = false;
 
-  auto fields() { return std::tie(time_of_transfers); }
+  auto fields() { return std::tie(time_of_transfers, has_late_members); }
+};
+
+// Kind::replay_time, late member -> leader.
+struct ReplayTime {
+  Duration shortest;
+
+  auto fields() { return std::tie(shortest); }
 };
 
 // Kind::save_state, leader -> a node whose program waits after its Arrival, without `snapshot`.
@@ -222,9 +235,10 @@ struct LocalStepPlan {
   auto fields() { return std::tie(planning, share); }
 };
 
-// Kind::state_received and Kind::copies_received (both node -> leader) have no body, nor have
-// Kind::discard_sum and its answer Kind::sum_discarded. Kind::convictions and Kind::other_bits
-// (both leader -> all) are in core/conviction.h.
+// Kind::state_request, Kind::state_received and Kind::copies_received (all node -> leader) have no
+// body, nor have Kind::discard_sum and its answer Kind::sum_discarded. Kind::rounding_grid is
+// RoundingGrid::state(). Kind::convictions and Kind::other_bits (both leader -> all) are in
+// core/conviction.h.
 
 inline void require_well_formed(bool is_valid) {
   if (is_valid) return;

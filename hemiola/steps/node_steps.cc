@@ -41,6 +41,25 @@ const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
   return report;
 }
 
+float* NodeSteps::copy_of_result() {
+  if (late_steps == 0 || options.tuning.sabotage == Sabotage::overwrites_results) return nullptr;
+  return copies_.try_emplace(open.step, accumulator.size()).first->second.data();
+}
+
+void NodeSteps::commit(const OpenStep& next) {
+  accumulator.commit(*uncommitted);
+  committed[open.step] = std::make_shared<CommittedStep>(
+      *uncommitted, StepStart{next, accumulator.grid().state()}, copy_of_result());
+  if (late_steps == 0) is_newcomer = false;
+  if (late_steps > 0) --late_steps;
+}
+
+void NodeSteps::forget_steps_before(uint64_t step) {
+  for (auto at = committed.begin(); at != committed.lower_bound(step); at = committed.erase(at)) {
+    if (at->second->copy) copies_.at(at->first).release(0, accumulator.size());
+  }
+}
+
 std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double weight,
                                                uint32_t index, uint32_t terms) {
   std::vector<Exponent> largest(what.tensors.size(), kUnused);

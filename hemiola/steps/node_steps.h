@@ -1,11 +1,10 @@
 // One node's state of exact and local steps. It survives membership changes.
 //
-// Thread safety: it belongs to the event loop. The program uses it without a lock in three cases,
+// Thread safety: it belongs to the event loop. The program uses it without a lock in two cases,
 // in which the protocol keeps the event loop away from the same data:
 //
 // - It calls add() between an accepted claim and its report.
 // - It uses the result after the commit of a step, until it asks to begin the next step.
-// - It reads `open` and the grid when it saves its state.
 #pragma once
 
 #include <map>
@@ -14,7 +13,7 @@
 
 #include "hemiola/core/conviction.h"
 #include "hemiola/steps/accumulator.h"
-#include "hemiola/steps/messages.h"
+#include "hemiola/steps/calls.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/rows/held_rows.h"
 #include "hemiola/steps/speed_estimate.h"
@@ -38,6 +37,10 @@ struct NodeSteps {
 
   const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what,
                               std::vector<RowGradient> row_gradients);
+  // Where the open step's result is to be copied, or null unless the node is late.
+  float* copy_of_result();
+  void commit(const OpenStep& next);  // REQUIRES: `uncommitted` is set
+  void forget_steps_before(uint64_t step);
 
   const Options options;
   const Host host;
@@ -47,14 +50,17 @@ struct NodeSteps {
   // The program has an up-to-date copy of the model, or a snapshot of it.
   bool has_model = false;
   bool is_receiving_state = false;
-  bool has_offered_state = false;  // see StepStatus
+  // See StepStatus.
+  bool has_offered_state = false;
+  bool knows_job = false;
+  uint32_t late_steps = 0;
 
   SpeedEstimate speed;  // for the leader of the next generation
 
   // That of the last audit that raised no doubt, or else that in which this process began.
   std::optional<uint64_t> audited_step;
   bool needs_audit = true;
-  bool is_newcomer = false;  // see ResultDigest
+  bool is_newcomer = true;  // see ResultDigest
   // These are kept until the program takes them, because a verdict ends the generation.
   std::vector<Conviction> convictions;
   std::optional<OtherBits> other_bits;
@@ -67,8 +73,8 @@ struct NodeSteps {
   bool waits_for_device = false;        // for the hang detector
   // Set while the accumulator has the whole result of the open step.
   std::optional<StepOutcome> uncommitted;
-  OpenStep previous;      // a program may still be in it
-  StepOutcome committed;  // of the step before the open one
+  // By step, from the one whose result the program may still use.
+  std::map<uint64_t, std::shared_ptr<const CommittedStep>> committed;
 
   // The remaining members are for local steps, which also use `has_model`.
   LocalPlanning planning;
@@ -78,6 +84,9 @@ struct NodeSteps {
  private:
   std::vector<Exponent> add_on_device(const Contribution& what, double weight, uint32_t index,
                                       uint32_t terms);
+
+  // By step. They stay mapped, because a program may keep views of a result.
+  std::map<uint64_t, Arena<float>> copies_;
 };
 
 }  // namespace hemiola::steps

@@ -24,8 +24,13 @@ enum class Sabotage : uint8_t {
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after a membership change, local steps are planned a second time
   keeps_revoked_lease,  // a node adds leased micro-batches that the leader has taken back
-  forgets_grid,         // a new node gets the model without the state of the grid
+  forgets_grid,         // a new node does not get the state of the grid
   ignores_fall,  // a step is not repeated if its gradients have become too small for the grid
+  // With late members:
+  commits_without_late,  // a step is committed before they have its result
+  ignores_late_commit,   // a new leader ignores a commit that only they have seen
+  overwrites_results,    // a late program finds the latest result instead of that of its step
+  skips_late_audit,      // a member that has caught up gets work at once
   // With sums on a device:
   repeats_onto_old_sum,  // the sum is not cleared when a step is repeated
   sums_before_download,  // the all-reduce does not wait for the download
@@ -64,6 +69,8 @@ struct Tuning {
   // The share of time for repairs of rounding. Each transfer of the state, also that of a join,
   // shows what one would cost.
   double repair_budget = 0.01;
+  // The others wait for a new member after so many steps, or once its memory is full of results.
+  uint32_t most_late_steps = 16;
   size_t row_piece_bytes = size_t{1} << 20;  // in a message of tables
   // See rows/planner.h. The size of the rounds adapts, but not to a time below `shortest_round`.
   size_t first_round_bytes = size_t{4} << 20;

@@ -99,8 +99,8 @@ bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now
 void MicroBatchScheduler::measure(Node& node, const Claim& claim, Duration took, Instant now) {
   node.speed.add(claim.spent.seconds() / claim.computed, now);
   default_seconds_ = node.speed.seconds();
-  const double round_trip = (took - claim.spent).seconds();
-  if (node.may_have_old_task || round_trip <= 0) return;
+  const double round_trip = std::max((took - claim.spent).seconds(), 1e-9);
+  if (node.may_have_old_task) return;
   if (node.round_trip == 0 || round_trip < node.round_trip) node.round_trip = round_trip;
 }
 

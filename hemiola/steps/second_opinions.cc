@@ -51,7 +51,7 @@ std::optional<NodeId> SecondOpinions::witness_for(NodeId sender,
                                                   const MicroBatchScheduler& speeds) const {
   std::vector<NodeId> others;
   for (NodeId node{0}; node.value < jury_.nodes(); ++node.value) {
-    if (node != sender && !is_suspect(node)) others.push_back(node);
+    if (node != sender && !is_suspect(node) && !barrier_.is_late(node)) others.push_back(node);
   }
   // A suspect on another machine has had a bad value too, so it is the witness that is alone.
   const auto confirms = [&](NodeId suspect) {

@@ -15,7 +15,7 @@
 #include <optional>
 #include <set>
 
-#include "hemiola/steps/jury.h"
+#include "hemiola/steps/arrival_barrier.h"
 #include "hemiola/steps/messages.h"
 #include "hemiola/steps/scheduler.h"
 
@@ -27,8 +27,8 @@ struct SentReport : MicroBatchReport {
 
 class SecondOpinions {
  public:
-  // `jury` must outlive this.
-  explicit SecondOpinions(Jury& jury) : jury_(jury) {}
+  // Both must outlive this.
+  SecondOpinions(Jury& jury, const ArrivalBarrier& barrier) : jury_(jury), barrier_(barrier) {}
 
   // Returns whether the reports of the whole step can be believed. If not, call it again after
   // each answer, and when a suspect has discarded its sum.
@@ -62,6 +62,7 @@ class SecondOpinions {
   void judge_sender(const AuditAnswer& again, Outbox& out);
 
   Jury& jury_;
+  const ArrivalBarrier& barrier_;
   std::optional<Doubt> doubt_;
   std::set<NodeId> suspects_;                               // in the open step
   std::map<std::pair<uint64_t, NodeId>, Strikes> strikes_;  // by machine

@@ -70,7 +70,10 @@ void StepStateMachine::send_status(Outbox& out) {
                     steps_.planning,
                     steps_.speed.settled(),
                     steps_.needs_audit,
-                    steps_.has_offered_state};
+                    steps_.has_offered_state,
+                    steps_.knows_job,
+                    steps_.is_newcomer,
+                    steps_.late_steps};
   if (steps_.rows) status.rows = steps_.rows->status();
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
@@ -82,7 +85,11 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       return on_open_step(decode<OpenStep>(message.body), now, out);
     case Kind::proceed:
       proceed_ = decode<Proceed>(message.body);
+      steps_.late_steps = 0;
       return;
+    case Kind::rounding_grid:
+      require_well_formed(message.body.size() == steps_.accumulator.grid().state().size());
+      return steps_.accumulator.grid().load(message.body.span());
     case Kind::steps_failed:
       failure_ = decode<StepsFailed>(message.body);
       if (is_exclusion(failure_->code)) steps_.exclusion = failure_;
@@ -144,21 +151,16 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
 void StepStateMachine::on_open_step(OpenStep open, Instant now, Outbox& out) {
   require_well_formed(open.ranges.size() == steps_.options.tensors.size());
   if (open.step > steps_.open.step && steps_.rows) steps_.rows->commit(steps_.open.step);
-  if (open.step > steps_.open.step && steps_.uncommitted) {
-    steps_.committed = *steps_.uncommitted;
-    steps_.accumulator.commit(steps_.committed);
-    steps_.is_newcomer = false;
-  }
+  if (open.step > steps_.open.step && steps_.uncommitted) steps_.commit(open);
   if (open.step > steps_.open.step && std::exchange(has_audited_, false)) {
     if (has_passed_audit_) steps_.audited_step = steps_.open.step;
     steps_.needs_audit = false;
   }
   if (!steps_.audited_step) steps_.audited_step = open.step;
   if (open.step != steps_.open.step || open.repeats != steps_.open.repeats) clear_sum();
-  if (open.step > steps_.open.step) steps_.previous = std::move(steps_.open);
   steps_.open = std::move(open);
   assignment_.reset();
-  knows_open_step_ = true;
+  knows_open_step_ = steps_.knows_job = true;
   if (rows_) rows_->on_open_step(now, out);
 }
 
@@ -196,6 +198,7 @@ void StepStateMachine::report_result_if_complete(Outbox& out) {
 }
 
 void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
+  steps_.accumulator.keep_results_in(steps_.copy_of_result());
   sum_.begin(outcome_of_sum_, steps_.open, !steps_.added.empty(), now, out);
 }
 
@@ -236,11 +239,7 @@ void StepStateMachine::offer_state(uint64_t snapshot, Outbox& out) {
 
 // Like every call, this waits until the open step is known, because a node that has the model may
 // be the only one to survive.
-void StepStateMachine::accept_state(const Bytes& grid, Outbox& out) {
-  HEMIOLA_CHECK(steps_.is_receiving_state);
-  if (steps_.options.tuning.sabotage != Sabotage::forgets_grid)
-    steps_.accumulator.grid().load(grid.span());
-  steps_.is_newcomer = steps_.is_newcomer || !steps_.has_model;
+void StepStateMachine::accept_state(Outbox& out) {
   steps_.has_model = true;
   steps_.is_receiving_state = steps_.has_offered_state = false;
   out.send(kLeader, Kind::state_received, {});
@@ -249,15 +248,14 @@ void StepStateMachine::accept_state(const Bytes& grid, Outbox& out) {
 bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
   switch (call.op) {
     case Op::await_state:
-      if (steps_.has_model) return true;
-      return (static_cast<AwaitState&>(call).offer = std::exchange(offer_, {})).has_value();
+      return serve_await(static_cast<AwaitState&>(call), out);
     case Op::arrive:
-      return serve_arrival(static_cast<Arrive&>(call), out);
+      return serve_arrival(static_cast<Arrive&>(call), now, out);
     case Op::offer_state:
       offer_state(static_cast<OfferState&>(call).snapshot, out);
       return true;
     case Op::accept_state:
-      accept_state(static_cast<AcceptState&>(call).grid, out);
+      accept_state(out);
       return true;
     case Op::next:
       return serve_next(static_cast<NextMicroBatch&>(call), now);
@@ -280,7 +278,11 @@ bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
 }
 
 bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
-  if (call.step < steps_.open.step) return true;
+  if (call.step < steps_.open.step) {
+    require_well_formed(steps_.committed.contains(call.step));
+    call.committed = steps_.committed.at(call.step);
+    return true;
+  }
   if (audit_) {
     auditing_since_ = now;
     call.assignment = {audit_->index};
@@ -295,6 +297,7 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
 void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out) {
   if (!auditing_since_) return;
   answer.spent = now - *std::exchange(auditing_since_, std::nullopt);
+  if (assignment_) assigned_at_ = std::min(assigned_at_ + answer.spent, now);
   answer.digest.last_good_step = *steps_.audited_step;
   answer.digest.is_newcomer = steps_.is_newcomer;
   const bool is_to_all = std::exchange(audit_, std::nullopt)->is_to_all;
@@ -304,13 +307,29 @@ void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out
   out.send(kLeader, Kind::audit_answer, encode(answer));
 }
 
-bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
+bool StepStateMachine::serve_await(AwaitState& call, Outbox& out) {
+  call.start = {steps_.open, steps_.accumulator.grid().state()};
+  if (steps_.has_model || call.knows_donors) return true;
+  if (!std::exchange(has_requested_state_, true)) out.send(kLeader, Kind::state_request, {});
+  return (call.offer = std::exchange(offer_, std::nullopt)).has_value();
+}
+
+// The first replays may compile, so the leader hears only of the best of several.
+void StepStateMachine::note_replay(Instant now, Outbox& out) {
+  constexpr size_t kTellingReplays = 3;
+  if (const auto since = std::exchange(replaying_since_, now)) replays_.push_back(now - *since);
+  if (replays_.size() >= kTellingReplays)
+    out.send(kLeader, Kind::replay_time, encode(ReplayTime{std::ranges::min(replays_)}));
+}
+
+bool StepStateMachine::serve_arrival(Arrive& call, Instant now, Outbox& out) {
   using Answer = Arrive::Answer;
+  if (call.arrival.is_step()) steps_.forget_steps_before(call.arrival.steps_done);
   if (offer_) {
     call.offer = *std::exchange(offer_, std::nullopt);
     call.answer = Answer::fetch_state;
   } else if (proceed_) {
-    call.time_of_transfers = std::exchange(proceed_, std::nullopt)->time_of_transfers;
+    call.proceed = *std::exchange(proceed_, std::nullopt);
     has_arrived_ = steps_.has_offered_state = false;
     call.convictions = std::exchange(steps_.convictions, {});
     call.other_bits = std::exchange(steps_.other_bits, std::nullopt);
@@ -318,6 +337,7 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
   } else if (offer_to_make_) {
     call.answer = Answer::save_state;
   } else if (call.arrival.is_step() && call.arrival.steps_done < steps_.open.step) {
+    if (!std::exchange(has_arrived_, false)) note_replay(now, out);
     call.answer = Answer::committed;
   } else {
     if (call.arrival.model) call.arrival.model->is_newcomer = steps_.is_newcomer;

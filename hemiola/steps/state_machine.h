@@ -19,11 +19,15 @@
 // micro-batch delays nobody. Local steps use none of the four: the leader only sends plans
 // (local_planner.h), and programs announce their arrival only at collective operations.
 //
+// For the same reason a new node can be a *late member*. It takes part in every all-reduce from its
+// admission on, and keeps the results. Meanwhile its program fetches a copy of the state as it was
+// then, and applies them. It gets work once it has arrived at the open step, and has been audited.
+//
 // Invariants:
 // - Among the members, each micro-batch of the open step is in at most one accumulator.
 // - If any node has committed a step, every member has its result.
-// - No step is committed before all members have arrived at it, so a program is at most one step
-//   behind the job.
+// - No step is committed before all members have arrived at it, except those that keep a copy of
+//   its result. No collective operation takes place while a member is late.
 #pragma once
 
 #include <optional>
@@ -67,9 +71,11 @@ class StepStateMachine : public StateMachine {
 
   // Each of these takes the call as far as is possible now, and returns whether it is complete.
   bool serve(StepCall& call, Instant now, Outbox& out);
-  bool serve_arrival(Arrive& call, Outbox& out);
+  bool serve_await(AwaitState& call, Outbox& out);
+  bool serve_arrival(Arrive& call, Instant now, Outbox& out);
+  void note_replay(Instant now, Outbox& out);
   void offer_state(uint64_t snapshot, Outbox& out);
-  void accept_state(const Bytes& grid, Outbox& out);
+  void accept_state(Outbox& out);
   bool serve_next(NextMicroBatch& call, Instant now);
   void answer_audit(AuditAnswer answer, Instant now, Outbox& out);
   bool serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out);
@@ -86,8 +92,11 @@ class StepStateMachine : public StateMachine {
   bool has_sum_ = false;  // and has not reported its result yet
   std::optional<RowExchange> rows_;
 
-  StepCall* call_ = nullptr;          // the call in which the program waits, if any
-  bool has_arrived_ = false;          // the arrival was sent, and the program has not proceeded yet
+  StepCall* call_ = nullptr;  // the call in which the program waits, if any
+  bool has_arrived_ = false;  // the arrival was sent, and the program has not proceeded yet
+  bool has_requested_state_ = false;
+  std::optional<Instant> replaying_since_;
+  std::vector<Duration> replays_;
   bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
   bool has_requested_share_ = false;  // the share of a local step was requested and has not come
   // The micro-batches that were added under a lease. They are reported to the leader together.

@@ -96,6 +96,7 @@ TEST(Audits, No_healthy_machine_is_accused_whatever_fails) {
     const std::string replay_hint = replay(seed);
     FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, {}, healthy_hardware(seed));
     if (seed % kNatures == kAwkward) job.with_awkward_timing();
+    if (seed / kNatures % 3 == 0) job.with_slow_loading();
     ASSERT_EQ(job.run({}, tally), "") << replay_hint;
     ASSERT_TRUE(std::ranges::none_of(job.processes(), is_accused)) << replay_hint;
   }
@@ -326,6 +327,31 @@ TEST(Audits, No_healthy_machine_is_convicted_beside_a_faulty_one_whatever_fails)
       ASSERT_EQ(faulty.hardware.machines[conviction.node], faulty.machine) << replay_hint;
   }
   EXPECT_GE(tally.finished, all_seeds.size() / 2);
+}
+
+bool faulty_late_member_changes_bits(uint64_t seed, Sabotage sabotage) {
+  const Training training{.steps_per_epoch = 14};
+  static const Observations expected = train_alone(training);
+  const auto adapt = [](NodeId node, Training& own) {
+    if (node.value == 3) own.after_gradient = [](uint64_t, auto gradient) { scale(gradient, -1); };
+  };
+  const Instant start = Instant{} + seconds(Random(seed).uniform(0.1, 1));
+  FaultyJob job(
+      seed, sabotage, false, training,
+      Hardware{{0, 1, 2, 3, 4, 5}, 3, false, adapt, {}, {sim::restart(start, NodeId{3})}});
+  Tally tally;
+  EXPECT_EQ(job.with_slow_loading().run({}, tally), "");
+  return !first_difference(job.processes().front().seen, expected).empty();
+}
+
+TEST(Audits, A_late_member_is_audited_before_its_gradients_count) {
+  bool is_control_caught = false;
+  for (const uint64_t seed : seeds(30, 600)) {
+    EXPECT_FALSE(faulty_late_member_changes_bits(seed, Sabotage::none)) << replay(seed);
+    is_control_caught =
+        is_control_caught || faulty_late_member_changes_bits(seed, Sabotage::skips_late_audit);
+  }
+  EXPECT_TRUE(is_control_caught);
 }
 
 TEST(Audits, A_witness_that_computes_zeros_does_not_get_the_others_convicted) {

@@ -20,6 +20,7 @@ inline constexpr uint32_t kMaxNodes = 6;
 
 struct Tally {
   uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, duplicates = 0;
+  uint64_t replayed_steps = 0;
 };
 
 // For jobs whose machines or faults are not random.
@@ -84,6 +85,15 @@ class FaultyJob {
     return *this;
   }
 
+  // A new process needs up to ten steps to load the state. Half of the jobs have an audit whenever
+  // they can, and half wait for a late member after three steps.
+  FaultyJob& with_slow_loading() {
+    longest_loading_ = 0.5;
+    audit_budget_ = seed_ % 2 == 0 ? 1 : steps::Tuning{}.audit_budget;
+    if (seed_ / 2 % 2 == 0) most_late_steps_ = 3;
+    return *this;
+  }
+
   // In four jobs of five, the processes are spread over one to four machines.
   FaultyJob& with_machines() {
     machines_ = seed_ % 5;
@@ -125,6 +135,7 @@ class FaultyJob {
       if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
       finished = finished || process.seen.hashes.contains("the end");
       tally.joins += process.instance > nodes_ && process.seen.has_model;
+      tally.replayed_steps += process.seen.replayed_steps;
       tally.duplicates += process.seen.rejected;
     }
     if (auto wrong = check_local_steps(); !wrong.empty()) return wrong;
@@ -261,6 +272,8 @@ class FaultyJob {
     const uint64_t seed = mix(seed_, process.instance);
     training.device_hangs = process.instance == hung_instance_;
     if (training.device_hangs || Random(seed).chance(device_share_)) training.device_seed = seed;
+    if (process.instance > nodes_ && longest_loading_ > 0)
+      training.seconds_to_load = Random(mix(seed)).uniform(0, longest_loading_);
     if (is_awkward_) training.awkward.emplace(seed);
     if (hardware_ && hardware_->adapt) hardware_->adapt(process.id, training);
     return training;
@@ -282,8 +295,9 @@ class FaultyJob {
                            .steps = {.chunk_values = 8,
                                      .window_bytes = 128,
                                      .time_between_assignments = time_between_assignments_,
-                                     .audit_budget = hardware_ ? 1 : steps::Tuning{}.audit_budget,
+                                     .audit_budget = audit_budget_,
                                      .repair_budget = repair_budget_,
+                                     .most_late_steps = most_late_steps_,
                                      .row_piece_bytes = 500,
                                      .first_round_bytes = 20'000,
                                      .shortest_round = milliseconds(20),
@@ -336,6 +350,8 @@ class FaultyJob {
   Duration fault_window_ = milliseconds(1200), time_limit_ = seconds(120);
   bool is_awkward_ = false;
   double device_share_ = 0, repair_budget_ = steps::Tuning{}.repair_budget;
+  double longest_loading_ = 0, audit_budget_ = hardware_ ? 1 : steps::Tuning{}.audit_budget;
+  uint32_t most_late_steps_ = steps::Tuning{}.most_late_steps;
   uint64_t hung_instance_ = 0;
   uint64_t machines_ = 0;
   SimulatedMemory::Segments segments_;

@@ -155,7 +155,7 @@ TEST(LocalSteps, A_job_resumes_under_another_scheme_and_on_fewer_nodes) {
 TEST(LocalSteps, A_periodic_checkpoint_needs_no_mean_and_can_be_resumed) {
   const TempFolder folder;
   Config config = config_of({.scheme = "gossip"}, 2);
-  config.simulation.bytes_per_second = 40'000;  // a mean takes a second
+  config.simulation.bytes_per_second = 400'000;  // a mean takes a second
   config.writes_files = config.simulation.checkpoints = true;
   std::vector<std::string> checkpoints;
   config.listener = [&](const RunEvent& event) {
@@ -169,7 +169,7 @@ TEST(LocalSteps, A_periodic_checkpoint_needs_no_mean_and_can_be_resumed) {
     first_step = UINT64_MAX;
     return simulate(config,
                     [&](hemiola::Run& run) {
-                      std::vector<float> weights(10'000);
+                      std::vector<float> weights(100'000);
                       ExactSteps exact = run.exact_steps(
                           {.save = [&] { return std::vector{std::as_bytes(std::span(weights))}; },
                            .load =

@@ -60,10 +60,11 @@ double speed_with(Fault fault, uint64_t seed, double duration,
   FleetJob job = job_of(4, seed);
   job.sabotage = sabotage;
   job.before_work = [&](Run& run, size_t machine, FleetWork work) {
-    if (machine != bad || !has_begun) return;
+    if (machine != bad || !has_begun || work == FleetWork::saving) return;
     const bool is_loading = work == FleetWork::loading;
     const bool strikes = is_loading || random.chance(chance);
-    const bool is_update = work == FleetWork::update, is_micro_batch = !is_update && !is_loading;
+    const bool is_update = work == FleetWork::update,
+               is_micro_batch = work == FleetWork::micro_batch;
     const bool hangs = (fault == kHangsInMicroBatch && is_micro_batch) ||
                        (fault == kHangsInUpdate && is_update) ||
                        (fault == kHangsInLoading && is_loading);
@@ -107,7 +108,7 @@ TEST(LostTime, A_machine_that_is_preempted_again_and_again_stays_welcome) {
 }
 
 TEST(LostTime, The_oracles_catch_a_job_that_always_admits_again_and_one_that_never_does) {
-  for (const Fault fault : {kHangsInLoading, kDiesAfterLoading})
+  for (const Fault fault : {kHangsInLoading, kHangsInUpdate})
     EXPECT_LT(speed_with(fault, 1, kHour, ClusterSabotage::always_admits_again), 0.9);
   EXPECT_LT(speed_with(kIsPreempted, 1, kHour, ClusterSabotage::never_admits_again), 1.1);
 }

@@ -172,22 +172,45 @@ TEST(Standbys, The_short_last_step_of_an_epoch_does_not_stand_for_the_others) {
   }
 }
 
-// The link carries the compressed sums in less than a step, but the state only in minutes.
+// The link carries the rounds, but the state only in minutes.
 TEST(Standbys, A_trial_that_would_stop_the_job_for_long_waits_until_it_might_have_paid) {
   const FleetMachine thin{.up = 2 * kMegabit, .down = 2 * kMegabit, .comes_later = true};
   const FleetJob job{.machines = {kNear, thin},
-                     .values = 2'500'000,
+                     .values = 1'000'000,
                      .micro_batch_seconds = 1,
-                     .settings = {kCompress}};
+                     .scheme = "diloco(4)",
+                     .settings = {"sync.warm_start=0"}};
   UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    fleet.measure(0, 4);
     fleet.add(1);
-    fleet.measure(0, 8);
+    fleet.measure(0, 1);
     EXPECT_EQ(fleet.generation(), 1u);
     ASSERT_EQ(fleet.verdicts.size(), 1u);
     EXPECT_EQ(fleet.verdicts[0].problem, "transfer");
     fleet.measure(0, 8);
     EXPECT_TRUE(fleet.takes_part(1));
   });
+}
+
+TEST(Standbys, A_replacement_needs_no_trial_if_its_link_is_as_good_as_one_that_has_passed) {
+  for (const double megabits : {1000, 100}) {
+    const FleetMachine replacement{
+        .up = megabits * kMegabit, .down = megabits * kMegabit, .comes_later = true};
+    UnequalFleet::run({.machines = {kNear, kNewNear, replacement, kNewNear}},
+                      [&](UnequalFleet& fleet) {
+                        fleet.add(1);
+                        fleet.settle();
+                        fleet.lose(1);
+                        fleet.add(2);
+                        fleet.settle();
+                        EXPECT_TRUE(fleet.takes_part(2));
+                        const size_t trials = fleet.verdicts.size();
+                        EXPECT_EQ(trials, megabits == 1000 ? 1u : 2u);
+                        fleet.add(3);  // which replaces nobody
+                        fleet.settle();
+                        EXPECT_EQ(fleet.verdicts.size(), trials + 1);
+                      });
+  }
 }
 
 TEST(Standbys, With_long_steps_a_replacement_is_tried_against_a_predicted_step) {

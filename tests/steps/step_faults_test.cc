@@ -74,6 +74,81 @@ TEST(StepFaults, So_it_is_with_compression) {
   }
 }
 
+// Its collective operations are far enough apart for a member to be late.
+Training with_long_epochs(uint64_t seed) {
+  return {.steps_per_epoch = 14, .compress = seed % 3 == 0 ? "quantise(8)" : ""};
+}
+
+std::string run_with_late_members(uint64_t seed, Sabotage sabotage, const Training& training,
+                                  Tally& tally, bool verbose = false) {
+  static const Observations expected[] = {train_alone(with_long_epochs(0)),
+                                          train_alone(with_long_epochs(1))};
+  FaultyJob job(seed, sabotage, verbose, training);
+  job.with_slow_loading().with_devices().with_machines();
+  return job.run(expected[training.compress.empty()], tally);
+}
+
+TEST(StepFaults, So_it_is_with_late_members) {
+  const Seeds all_seeds = seeds(200, 6'000);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    ASSERT_EQ(run_with_late_members(seed, {}, with_long_epochs(seed), tally, all_seeds.size() == 1),
+              "")
+        << replay_hint;
+  }
+  std::printf("  %lu jobs finished; %lu joins have replayed %lu steps\n", tally.finished,
+              tally.joins, tally.replayed_steps);
+  if (all_seeds.size() < 100) return;
+  EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
+  EXPECT_GT(tally.replayed_steps, 2 * all_seeds.size());
+}
+
+TEST(StepFaults, Each_defect_of_late_members_is_caught) {
+  const auto is_caught = [](Sabotage sabotage, bool Training::*defect = nullptr) {
+    Tally tally;
+    for (uint64_t seed = 1; seed <= 200; ++seed) {
+      Training training = with_long_epochs(seed);
+      if (defect) training.*defect = true;
+      if (!run_with_late_members(seed, sabotage, training, tally).empty()) return true;
+    }
+    return false;
+  };
+  EXPECT_TRUE(is_caught(Sabotage::commits_without_late));
+  EXPECT_TRUE(is_caught(Sabotage::overwrites_results));
+  EXPECT_TRUE(is_caught({}, &Training::lends_state));
+  EXPECT_TRUE(is_caught({}, &Training::saves_old_state));
+}
+
+// The leader dies while its messages to the other old member are slow.
+TEST(StepFaults, A_commit_holds_if_only_a_late_member_has_seen_it) {
+  const Training training{.steps_per_epoch = 14, .compress = "quantise(8)"};
+  const Observations expected = train_alone(training);
+  const auto keeps_bits = [&](uint64_t seed, Sabotage sabotage) {
+    const Hardware hardware{
+        .machines = {0, 1, 2, 3, 4, 5},
+        .first_nodes = 2,
+        .has_crashes = false,
+        .adapt = [](NodeId, Training& own) { own.seconds_to_load *= 4; },
+        .faults = {
+            sim::restart(Instant{} + seconds(0.4), NodeId{2}),
+            sim::clog(Instant{} + seconds(0.8), NodeId{0}, NodeId{1}, seconds(9), seconds(0.03)),
+            sim::kill(Instant{} + seconds(Random(seed).uniform(1, 2)), NodeId{0})}};
+    FaultyJob job(seed, sabotage, false, training, hardware);
+    Tally tally;
+    return job.with_slow_loading().run({}, tally).empty() &&
+           std::ranges::all_of(job.processes(), [&](const auto& process) {
+             return first_difference(process.seen, expected).empty();
+           });
+  };
+  bool is_control_caught = false;
+  for (const uint64_t seed : seeds(100, 1'000)) {
+    EXPECT_TRUE(keeps_bits(seed, Sabotage::none)) << replay(seed);
+    if (!keeps_bits(seed, Sabotage::ignores_late_commit)) is_control_caught = true;
+  }
+  EXPECT_TRUE(is_control_caught);
+}
+
 TEST(StepFaults, Each_defect_in_keeping_the_grid_is_caught) {
   const Training training{.compress = "quantise(8)"};
   const Observations expected = train_alone(training);

@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstring>
 #include <numeric>
+#include <utility>
 
 #include "hemiola/core/random.h"
 #include "hemiola/unstable/core/hash.h"
@@ -164,11 +165,15 @@ class Trainer {
     return {.tensors = tensors,
             .save =
                 [this] {
-                  return std::vector{bytes().first(100), bytes().subspan(100)};
+                  const auto saved = training_.saves_old_state
+                                         ? std::as_bytes(std::span(&model_before_step_, 1))
+                                         : bytes();
+                  return std::vector{saved.first(100), saved.subspan(100)};
                 },
             .load =
                 [this](std::span<const std::byte> saved) {
                   std::memcpy(static_cast<void*>(&model_), saved.data(), sizeof(model_));
+                  run_.spend(std::exchange(seconds_to_load_, 0));
                 },
             .hash = [this] { return std::bit_cast<uint32_t>(model_.learning_rate); },
             .find_non_finite = [this] { return std::isfinite(norm()) ? "" : "weights"; },
@@ -181,6 +186,8 @@ class Trainer {
             .expects_overflow = [this] { return training_.has_loss_scaler; },
             .precision = training_.precision,
             .identity = training_.identity,
+            .owner_of =
+                [this](auto) { return training_.lends_state ? std::make_shared<int>() : nullptr; },
             .averaged = {model_.weights}};
   }
 
@@ -270,7 +277,12 @@ class Trainer {
     if (exact_.is_local()) return take_local_step();
     const uint64_t step = exact_.steps_done();
     for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
+    model_before_step_ = model_;
     const auto counts = result(kCounts);
+    if (const auto* address = exact_.result(kCounts).data(); address != last_result_) {
+      seen_.replayed_steps += last_result_ != nullptr;  // each has its own copy of the result
+      last_result_ = address;
+    }
     if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
@@ -328,7 +340,9 @@ class Trainer {
   Run& run_;
   const Training& training_;
   Observations& seen_;
-  Model model_;
+  Model model_, model_before_step_;
+  const float* last_result_ = nullptr;
+  double seconds_to_load_ = training_.seconds_to_load;
   std::optional<Awkward> awkward_ = training_.awkward;
   std::vector<float> own_gradient_;  // in a local step
   double best_ = 1e9;

@@ -45,6 +45,9 @@ struct Training {
   bool has_loss_scaler = false;  // it skips an update that is not finite
   uint64_t device_seed = 0;      // unless it is 0, the process sums on a SimulatedDevice
   bool device_hangs = false;
+  double seconds_to_load = 0;  // the state of another node
+  // For negative controls: it hands over its live memory as if that were a copy, or an old state.
+  bool lends_state = false, saves_old_state = false;
   // It also trains three tables: a dense one, a sparse one, and one whose rows come and go.
   bool has_tables = false;
 };
@@ -58,6 +61,7 @@ struct Observations {
   std::string violation;  // describes an error of Hemiola, e.g. a micro-batch counted twice
   // Numbers of micro-batches.
   uint64_t computed = 0, rejected = 0;
+  uint64_t replayed_steps = 0;   // as a late member
   uint64_t skipped_updates = 0;  // by the loss scaler
   // A pair (step, index) for each micro-batch that it has computed in local steps.
   std::vector<std::pair<uint64_t, uint32_t>> trained_locally;

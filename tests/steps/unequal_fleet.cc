@@ -138,19 +138,21 @@ void UnequalFleet::train(Run& run, size_t machine) {
   for (size_t i = 0; i < gradient.size(); ++i)  // zeros would be compressed to nothing
     gradient[i] = static_cast<float>(mix(i) % 2001) / 1000 - 1;
   std::vector<std::byte> ballast(job_.ballast_bytes);
-  ExactSteps exact = run.exact_steps({.tensors = {{"weights", weights.size()}},
-                                      .save =
-                                          [&] {
-                                            return std::vector{std::as_bytes(std::span(weights)),
-                                                               std::as_bytes(std::span(ballast))};
-                                          },
-                                      .load =
-                                          [&](auto saved) {
-                                            job_.before_work(run, machine, FleetWork::loading);
-                                            std::memcpy(weights.data(), saved.data(),
-                                                        weights.size() * sizeof(float));
-                                          },
-                                      .averaged = {weights}});
+  ExactSteps exact = run.exact_steps(
+      {.tensors = {{"weights", weights.size()}},
+       .save =
+           [&] {
+             job_.before_work(run, machine, FleetWork::saving);
+             return std::vector{std::as_bytes(std::span(weights)),
+                                std::as_bytes(std::span(ballast))};
+           },
+       .load =
+           [&](auto saved) {
+             job_.before_work(run, machine, FleetWork::loading);
+             std::memcpy(weights.data(), saved.data(), weights.size() * sizeof(float));
+           },
+       .hash = [&] { return hash_bytes(std::as_bytes(std::span(weights).first(kChanging))); },
+       .averaged = {weights}});
   for (const uint64_t step : exact.steps(UINT32_MAX)) {
     const bool ends_epoch = job_.epoch_steps > 0 && (step + 1) % job_.epoch_steps == 0;
     for (const uint32_t index : exact.micro_batches(ends_epoch ? 1 : job_.micro_batches)) {
@@ -193,6 +195,7 @@ void UnequalFleet::train_table(Run& run, size_t machine) {
 
 void UnequalFleet::evaluate_if_due(Run& run, uint64_t step) const {
   if (job_.evaluates_every > 0 && step % job_.evaluates_every == 0) run.spend(15);
+  if (job_.sums_every > 0 && step % job_.sums_every == 0) run.sum(1);
 }
 
 void UnequalFleet::after_event() {

@@ -26,7 +26,7 @@ struct FleetMachine {
 };
 
 // What a program is about to do.
-enum class FleetWork { micro_batch, update, loading };
+enum class FleetWork { micro_batch, update, loading, saving };
 
 struct FleetJob {
   std::vector<FleetMachine> machines;
@@ -41,6 +41,7 @@ struct FleetJob {
   uint64_t seed = 1;
   bool has_table = false;        // a "step" is then a pass over `micro_batches` blocks
   uint32_t evaluates_every = 0;  // steps; that takes 15 s
+  uint32_t sums_every = 0;       // steps; a collective operation
   uint32_t epoch_steps = 0;      // if set, the last step of each epoch has one micro-batch
   size_t ballast_bytes = 0;      // of the state, besides the values
   // It may spend time, or throw to crash the process.

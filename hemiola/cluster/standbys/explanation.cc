@@ -96,7 +96,7 @@ std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
       return fmt::format(
           "it needs {} between two steps, as for the optimizer, so {}; under the scheme diloco "
           "nobody would wait for that",
-          human_seconds(node.update_seconds), steps);
+          human_seconds(std::max(node.update_seconds, machine.replay_seconds)), steps);
     case Cause::transfer:
       return fmt::format(
           "at {} the job would stop for up to {} to send it the model, so it is tried only once "

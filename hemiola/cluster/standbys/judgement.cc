@@ -19,8 +19,7 @@ constexpr double kClearGain = 1.1;
 // A trial ends after the fewest samples if they agree, and otherwise after the most.
 constexpr size_t kFewestSamples = 3, kMostSamples = 15;
 constexpr double kNoise = 1.05;
-// A newcomer may stop the job for that long, or for as long as the shortest trial, without more
-// ado.
+// A newcomer that cannot be a late member may stop the job for that long without more ado.
 constexpr double kHarmlessPauseSeconds = 30;
 // Beyond those for its micro-batches.
 constexpr double kRoundTripsPerStep = 2;
@@ -48,6 +47,13 @@ bool is_idle(const Machine& machine) {
   return !machine.speeds.empty() && std::ranges::none_of(machine.speeds, has_worked);
 }
 
+// As far as probes can tell.
+bool is_as_good(const Link& link, const Link& other) {
+  constexpr double kFactor = 1.25, kJitter = 0.001;
+  return link.bytes_per_second * kFactor >= other.bytes_per_second &&
+         link.round_trip <= other.round_trip * kFactor + kJitter;
+}
+
 class Judge {
  public:
   explicit Judge(const Fleet& fleet) : fleet_(fleet), verdicts_(fleet.machines.size()) {
@@ -59,9 +65,9 @@ class Judge {
   std::vector<Verdict> verdicts() && {
     const bool has_trial =
         std::ranges::any_of(present_, [&](size_t m) { return machine(m).role == Role::on_trial; });
-    if (has_trial && fleet_.step > 0) judge_trial();
+    if (has_trial && !judge_replays() && fleet_.step > 0) judge_trial();
     const bool is_settled = !has_trial && fleet_.step > 0 && judge_members();
-    judge_standbys(is_settled && !fleet_.is_overdue);
+    judge_standbys(is_settled && !fleet_.is_overdue, !has_trial && !fleet_.is_overdue);
     return std::move(verdicts_);
   }
 
@@ -191,14 +197,34 @@ class Judge {
 
   // ---- The verdicts
 
+  bool can_go(size_t m, const Set& staying) const {
+    return machine(m).override == Override::none &&
+           nodes_in(without(staying, m)) >= fleet_.min_nodes;
+  }
+
   // It stays all the same if the job cannot do without it. `staying` loses it otherwise.
   void reject(size_t m, const Set& better, Set& staying, Verdict verdict) {
     verdict.cause = cause_of(m, better);
-    if (machine(m).override != Override::none || nodes_in(without(staying, m)) < fleet_.min_nodes)
-      verdict.override = override_of(m);
+    if (!can_go(m, staying)) verdict.override = override_of(m);
     verdict.outcome = verdict.override == Override::none ? Outcome::waits : Outcome::takes_part;
     if (verdict.outcome == Outcome::waits) std::erase(staying, m);
     verdicts_[m] = verdict;
+  }
+
+  // A late member that replays a step more slowly than the others take one can never catch up.
+  // Returns true if there is one.
+  bool judge_replays() {
+    Set staying = present_;
+    for (const size_t m : present_) {
+      const Machine& late = machine(m);
+      if (late.role != Role::on_trial || late.replay_seconds <= late.step_without ||
+          !can_go(m, staying))
+        continue;
+      std::erase(staying, m);
+      verdicts_[m] = {Outcome::waits, Cause::slow_update, Override::none, late.replay_seconds,
+                      late.step_without};
+    }
+    return staying != present_;
   }
 
   // Machines that have come together are judged together, once the useless ones have gone.
@@ -314,11 +340,17 @@ class Judge {
 
   // As in the ski-rental problem, a long pause is risked once waiting may have cost as much.
   bool is_worth_its_pause(const Machine& standby) const {
-    const double harmless = std::max(kHarmlessPauseSeconds, kFewestSamples * fleet_.step);
-    return pause_for(fleet_, standby) <= harmless + standby.missed_seconds;
+    return pause_for(fleet_, standby) <= kHarmlessPauseSeconds + standby.missed_seconds;
   }
 
-  void judge_standbys(bool may_try) {
+  // Whether the job has had room for it beside that many machines. An unknown link may be any.
+  bool has_precedent(const Machine& standby, size_t machines) const {
+    return !standby.has_failed_trial && std::ranges::any_of(fleet_.precedents, [&](const auto& p) {
+      return machines < p.machines && (!standby.link || is_as_good(*standby.link, p.link));
+    });
+  }
+
+  void judge_standbys(bool may_try, bool may_replace) {
     Set standbys, invited = present_;
     for (size_t m = present_.size(); m < fleet_.machines.size(); ++m) standbys.push_back(m);
     std::ranges::stable_sort(standbys, std::greater(), [&](size_t m) {
@@ -327,11 +359,15 @@ class Judge {
     uint32_t nodes = nodes_in(present_);
     for (const size_t m : standbys) {
       const Machine& standby = machine(m);
+      const bool replaces = may_replace && has_precedent(standby, invited.size());
       if (standby.override != Override::none || nodes < fleet_.min_nodes) {
         nodes += standby.nodes;
         verdicts_[m] = {.outcome = Outcome::takes_part, .override = override_of(m)};
-      } else if (!standby.link && (may_try || present_.size() == 1)) {
+      } else if (!standby.link && (may_try || replaces || present_.size() == 1)) {
         verdicts_[m] = {Outcome::needs_link};
+      } else if (replaces && is_worth_its_pause(standby)) {
+        invited = with(invited, m);
+        verdicts_[m] = {.outcome = Outcome::takes_part, .needs_trial = false};
       } else if (may_try) {
         // One that has been tried returns only if the job has become slower than it was with it.
         const double step = std::max(model(after_admitting(m)), standby.step_with);

@@ -2,8 +2,9 @@
 //
 // A model gives the time of a step on any set of machines, from their speeds and links. It only has
 // to recognise clear cases, because a newcomer that it does not refuse gets a *trial*, and stays
-// only if the measured steps have become shorter. A member goes if the model explains why the job
-// would be clearly faster without it. See docs/protocols/standbys.md.
+// only if the measured steps have become shorter. A replacement needs none if its link is as good
+// as that of a machine which has passed one. A member goes if the model explains why the job would
+// be clearly faster without it. See docs/protocols/standbys.md.
 #pragma once
 
 #include <cstdint>
@@ -39,8 +40,16 @@ struct Machine {
   bool is_predicted = false;  // `step_without` is, because a member had just been lost
   // It takes part only because the job needs that many nodes, so a newcomer may replace it.
   bool is_stopgap = false;
+  bool has_failed_trial = false;  // or was dismissed later, and has not passed one since
+  double replay_seconds = 0;      // see CatchUp
   // The most time that this standby could have saved the job since it last looked useless.
   double missed_seconds = 0;
+};
+
+// A trial that was passed.
+struct Precedent {
+  size_t machines = 0;  // in the job
+  Link link;
 };
 
 // All times are in seconds.
@@ -55,6 +64,7 @@ struct Fleet {
   double step = 0;
   bool is_overdue = false;
   bool has_long_steps = false;  // so that one of them is enough to go by
+  std::vector<Precedent> precedents = {};
 };
 
 struct Verdict {
@@ -77,6 +87,7 @@ struct Verdict {
   double step_with = 0, step_without = 0;
   // Both times are measured. Otherwise one of them comes from the model.
   bool is_measured = false;
+  bool needs_trial = true;  // if a standby is to take part
 };
 
 double median(std::vector<double> values);  // 0 if there are none

@@ -11,16 +11,14 @@ constexpr size_t kKeptSamples = 15;
 // A step is overdue after this time, if it has also taken twice as long as usual.
 constexpr double kShortestOverdueSeconds = 10;
 
-// Whether it has lasted for several seconds because of its work, and not because of a hiccup.
-bool is_long(const Pace& sample) {
-  constexpr double kLongSeconds = 5, kShareOfWork = 2.0 / 3;
-  double work = 0;
-  for (const NodeSpeed& node : sample.nodes)
-    work = std::max(work, node.micro_batches * node.micro_batch_seconds);
-  return work >= std::max(kLongSeconds, kShareOfWork * sample.seconds);
-}
-
 }  // namespace
+
+bool is_long(const std::vector<NodeSpeed>& nodes) {
+  constexpr double kLongSeconds = 5;
+  return std::ranges::any_of(nodes, [](const NodeSpeed& node) {
+    return node.micro_batches * node.micro_batch_seconds >= kLongSeconds;
+  });
+}
 
 void PaceMeter::on_step(const StepSample& step, Instant now) {
   if (latest_ && latest_->work.kind != step.work.kind) *this = {};
@@ -98,7 +96,9 @@ std::vector<double> PaceMeter::samples() const {
   return steps >= 3 || has_long_steps() ? seconds : std::vector<double>();
 }
 
-bool PaceMeter::has_long_steps() const { return std::ranges::any_of(samples_, is_long); }
+bool PaceMeter::has_long_steps() const {
+  return std::ranges::any_of(samples_, is_long, &Pace::nodes);
+}
 
 const Pace* PaceMeter::usual() const {
   const auto latest = samples_.end() - std::min<ptrdiff_t>(std::ssize(samples_), 3);
@@ -133,7 +133,7 @@ std::optional<Pace> PaceMeter::pace(Instant now) const {
 bool PaceMeter::is_early_in_step(Duration tolerance, Instant now) const {
   const double step = samples_.empty() ? 0 : samples_.back().seconds;
   if (latest_ && latest_->work.kind == StepWork::Kind::pass) return true;  // it has no all-reduce
-  return time_in_step(now) <= std::max(tolerance, seconds(step / (has_long_steps() ? 2 : 4)));
+  return now - last_step_ended_ <= std::max(tolerance, seconds(step / (has_long_steps() ? 2 : 4)));
 }
 
 }  // namespace hemiola::standbys

@@ -20,6 +20,9 @@ struct Pace {
   uint32_t steps = 0;  // 0: it describes a step that is overdue, and `seconds` is a lower bound
 };
 
+// Whether a step has so much work that neither a hiccup nor a probe changes its time much.
+bool is_long(const std::vector<NodeSpeed>& nodes);
+
 class PaceMeter {
  public:
   void on_step(const StepSample& step, Instant now);
@@ -32,12 +35,10 @@ class PaceMeter {
 
   // The seconds of a step in the latest samples. Empty until they cover three steps or a long one.
   std::vector<double> samples() const;
-  // Whether a sample has so much work that newcomers should not wait for two more.
   bool has_long_steps() const;
   // The current or the previous step if it is overdue, or else the fastest of the last three
   // samples, because an evaluation or a hiccup only ever makes one slower.
   std::optional<Pace> pace(Instant now) const;
-  Duration time_in_step(Instant now) const { return now - last_step_ended_; }
   // Whether a step has just begun, so that a probe is unlikely to compete with its all-reduce.
   bool is_early_in_step(Duration tolerance, Instant now) const;
 

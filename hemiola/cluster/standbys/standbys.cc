@@ -16,7 +16,7 @@ using Outcome = Verdict::Outcome;
 constexpr Duration kPersistence = seconds(30), kLongestGap = seconds(120);
 constexpr double kReviewSeconds = 60;  // at least, between two measurements of a link
 // A probe may cost the job a second.
-constexpr Duration kBetweenReviews = seconds(100), kLongestStepThatProbesSpoil = seconds(10);
+constexpr Duration kBetweenReviews = seconds(100);
 // The members' links are measured again if the step has changed by the first factor, but not more
 // than once a minute unless it has grown by the second.
 constexpr double kChangedStep = 1.25, kCollapse = 4;
@@ -111,7 +111,9 @@ void Standbys::on_membership_changed(Instant now) {
       record.steps_at_admission = steps_;
       record.standing = {};
     }
-    const bool is_on_trial = machine.role != Role::member && is_comparable && before > 0;
+    const bool needs_trial = std::exchange(record.needs_trial, true);
+    const bool is_on_trial =
+        machine.role != Role::member && needs_trial && is_comparable && before > 0;
     machine.role = is_on_trial ? Role::on_trial : Role::member;
     machine.step_without = is_on_trial ? before : 0;
     machine.is_predicted = is_predicted;
@@ -119,13 +121,13 @@ void Standbys::on_membership_changed(Instant now) {
 }
 
 void Standbys::on_step(StepSample step, Instant now) {
-  if (step.has_ended && std::exchange(has_probed_, probe_.has_value()) &&
-      meter_.time_in_step(now) < kLongestStepThatProbesSpoil)
+  if (step.has_ended && std::exchange(has_probed_, probe_.has_value()) && !is_long(step.nodes))
     step.is_untypical = true;
   meter_.on_step(step, now);
   steps_ += step.has_ended ? step.fraction : 0;
   last_step_at_ = now;
   if (std::exchange(kind_, step.work.kind) == step.work.kind) return;
+  precedents_.clear();
   for (auto& [id, record] : records_) {  // the warm start is over
     Machine& machine = record.machine;
     forget_measurements(machine);
@@ -135,13 +137,21 @@ void Standbys::on_step(StepSample step, Instant now) {
   }
 }
 
+void Standbys::on_replays(const std::map<NodeId, double>& seconds_by_rank) {
+  for (auto& [id, record] : records_) record.machine.replay_seconds = 0;
+  for (const auto& [rank, time] : seconds_by_rank) {
+    Machine& machine = records_[membership_.members.at(rank.value).domain.machine].machine;
+    machine.replay_seconds = std::max(machine.replay_seconds, time);
+  }
+}
+
 void Standbys::on_link_measured(NodeId from, const LinkMeasured& measured, Instant now) {
   if (!probe_ || probe_->from != from || probe_->to != measured.peer) return;
   const Probe probe = *std::exchange(probe_, std::nullopt);
   Record& record = records_[probe.machine];
   (probe.is_from_second ? record.machine.link_to_second : record.machine.link) =
       Link{measured.round_trip, measured.bytes_per_second};
-  if (!probe.is_from_second) record.last_bandwidth = measured.bytes_per_second;
+  if (!probe.is_from_second) record.link = record.machine.link;
   record.review_at = now + seconds(kReviewSeconds);
 }
 
@@ -259,12 +269,25 @@ void Standbys::take_measurements(const Pace& pace, Instant now) {
         pace.nodes.at(rank));
 }
 
-void Standbys::begin_probe(const std::vector<MachineId>& ids, size_t machine, bool is_from_second,
-                           Instant now, Outbox& out) {
+bool Standbys::probe_missing_link(const Fleet& fleet, const std::vector<MachineId>& ids,
+                                  const std::vector<Verdict>& verdicts, Instant now, Outbox& out) {
+  if (probe_ && (now - probe_->since > LinkProbe::kPatience + LinkProbe::kPatience ||
+                 std::ranges::count(ids, probe_->machine) == 0))
+    probe_.reset();
+  const auto lacking = std::ranges::find_if(verdicts, [](const Verdict& v) {
+    return v.outcome == Outcome::needs_link || v.outcome == Outcome::needs_link_to_second;
+  });
+  if (lacking == verdicts.end()) return false;
+  const bool is_good_moment =
+      fleet.is_overdue || present_.size() == 1 || meter_.is_early_in_step(options_.heartbeat, now);
+  if (probe_ || !is_good_moment) return true;
+  const MachineId id = ids[static_cast<size_t>(lacking - verdicts.begin())];
+  const bool is_from_second = lacking->outcome == Outcome::needs_link_to_second;
   has_probed_ = true;
-  probe_ = {ids[machine], is_from_second, records_[ids[is_from_second ? 1 : 0]].nodes[0],
-            records_[ids[machine]].nodes[0], now};
+  probe_ = {id, is_from_second, records_[ids[is_from_second ? 1 : 0]].nodes[0],
+            records_[id].nodes[0], now};
   out.send(probe_->from, Kind::measure_link, encode(LinkMeasured{probe_->to}));
+  return true;
 }
 
 bool Standbys::is_confirmed(Record& record, const Verdict& verdict, Instant now) const {
@@ -284,6 +307,8 @@ void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
   const auto steps = steps_ - record.steps_at_admission;
   const double cost = (now - record.admitted_at).seconds() - steps * verdict.step_without;
   record.machine.step_with = verdict.step_with;
+  record.machine.has_failed_trial = true;
+  precedents_.erase(record.standing.id);
   record.review_at = now;
   const double of_node =
       record.machine.role == Role::on_trial ? cost / static_cast<double>(record.nodes.size()) : 0;
@@ -308,6 +333,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
               .state_bytes = state.bytes,
               .steps = meter_.samples(),
               .has_long_steps = meter_.has_long_steps()};
+  for (const auto& [id, precedent] : precedents_) fleet.precedents.push_back(precedent);
   const std::optional<Pace> pace = meter_.pace(now);
   if (pace) {
     take_measurements(*pace, now);
@@ -323,27 +349,17 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
   }
   const std::vector<Verdict> verdicts = judge(fleet);
 
-  if (probe_ && (now - probe_->since > LinkProbe::kPatience + LinkProbe::kPatience ||
-                 std::ranges::count(ids, probe_->machine) == 0))
-    probe_.reset();
-  const auto lacking = std::ranges::find_if(verdicts, [](const Verdict& v) {
-    return v.outcome == Outcome::needs_link || v.outcome == Outcome::needs_link_to_second;
-  });
-  if (lacking != verdicts.end() && !probe_ &&
-      (fleet.is_overdue || present_.size() == 1 ||
-       meter_.is_early_in_step(options_.heartbeat, now))) {
-    begin_probe(ids, static_cast<size_t>(lacking - verdicts.begin()),
-                lacking->outcome == Outcome::needs_link_to_second, now, out);
-  }
+  const bool lacks_link = probe_missing_link(fleet, ids, verdicts, now, out);
 
   Changes changes;
   for (size_t m = 0; m < ids.size(); ++m) {
     Record& record = records_[ids[m]];
+    record.standing.id = ids[m];
     const Verdict& verdict = verdicts[m];
     // Machines that come together are decided together.
     const bool is_decided = verdict.override != Override::none ||
-                            (lacking == verdicts.end() && (verdict.outcome == Outcome::takes_part ||
-                                                           verdict.outcome == Outcome::waits));
+                            (!lacks_link && (verdict.outcome == Outcome::takes_part ||
+                                             verdict.outcome == Outcome::waits));
     if (is_decided && record.machine.role == Role::standby)
       note_missed_time(record.machine, verdict, options_.heartbeat);
     if (is_decided && is_confirmed(record, verdict, now))
@@ -352,8 +368,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
     const Outcome outcome = standing.verdict.outcome;
     if (outcome == Outcome::undecided && (record.machine.role == Role::standby || !pace)) continue;
     standing.machine = record.machine.name;
-    standing.id = ids[m];
-    standing.bytes_per_second = record.last_bandwidth;
+    standing.bytes_per_second = record.link.value_or(Link{}).bytes_per_second;
     if (pace) standing.share = outcome == Outcome::waits ? 0 : share_of(record.machine, *pace);
     changes.standings.push_back(standing);
     standing.is_news = false;
@@ -367,6 +382,7 @@ void Standbys::apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, s
   Machine& machine = record.machine;
   const bool waits = verdict.outcome == Outcome::waits;
   if (machine.role == Role::standby) record.is_invited = !waits;
+  record.needs_trial = verdict.needs_trial;
   if (record.is_invited) return;
 
   Standing& standing = record.standing;
@@ -379,6 +395,10 @@ void Standbys::apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, s
     standing.verdict = verdict;
 
   if (!waits) {
+    if (machine.role == Role::on_trial && verdict.cause == Verdict::Cause::none && record.link) {
+      precedents_[standing.id] = {present_.size(), *record.link};
+      machine.has_failed_trial = false;
+    }
     machine.role = Role::member;
     return;
   }

@@ -37,7 +37,7 @@ struct Standing {
 
 struct StateSize {
   uint32_t nodes_for_tables = 0;  // how many nodes should have them, so that they can still grow
-  double bytes = 0;               // about what a new node receives
+  double bytes = 0;               // about what a new node receives while all others wait
 };
 
 class Standbys {
@@ -48,6 +48,7 @@ class Standbys {
 
   void on_membership_changed(Instant now);
   void on_step(StepSample step, Instant now);
+  void on_replays(const std::map<NodeId, double>& seconds_by_rank);
   // The program is between two loops over blocks, so no pass is overdue.
   void on_pause(Instant now) { meter_.on_pause(now); }
   void on_link_measured(NodeId from, const LinkMeasured& measured, Instant now);
@@ -71,14 +72,14 @@ class Standbys {
   struct Record {
     Machine machine;
     std::vector<NodeId> nodes = {};  // its members, or else those that wait
-    bool is_invited = false;
+    bool is_invited = false, needs_trial = true;
     Standing standing = {};
     bool knows_of_single_holder = false;  // its text says that only one machine has the model
     std::optional<Instant> reversed_since = {};  // the verdict has contradicted `standing`
     Instant admitted_at = {}, review_at = {};
     double steps_at_admission = 0;
-    double last_bandwidth = 0;     // for the user, also after `machine.link` was forgotten
-    uint32_t restored_routes = 0;  // the most that its nodes have reported
+    std::optional<Link> link = {};  // as last measured, also after `machine.link` was forgotten
+    uint32_t restored_routes = 0;   // the most that its nodes have reported
   };
   struct Probe {
     MachineId machine = 0;
@@ -97,8 +98,9 @@ class Standbys {
                                      const std::set<NodeId>& leaving);
   Record& note(NodeId node, const Member& member);
   void take_measurements(const Pace& pace, Instant now);
-  void begin_probe(const std::vector<MachineId>& ids, size_t machine, bool is_from_second,
-                   Instant now, Outbox& out);
+  // Returns true if a verdict needs one.
+  bool probe_missing_link(const Fleet& fleet, const std::vector<MachineId>& ids,
+                          const std::vector<Verdict>& verdicts, Instant now, Outbox& out);
   // Returns true if the verdict takes effect now.
   bool is_confirmed(Record& record, const Verdict& verdict, Instant now) const;
   void apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, size_t machine,
@@ -114,6 +116,7 @@ class Standbys {
   std::map<MachineId, Record> records_;
   std::vector<MachineId> present_;   // in order of seniority
   std::vector<uint64_t> instances_;  // of the nodes that `meter_` measures, by rank
+  std::map<MachineId, Precedent> precedents_;
   PaceMeter meter_;
   double steps_ = 0;  // under all memberships
   StepWork::Kind kind_{};

@@ -12,18 +12,22 @@ namespace hemiola::runtime {
 namespace {
 
 // A node that joins has fetched it before its generation began.
-Bytes target_of_process(WorkerGeneration& generation) {
-  const NodeGeneration& node = generation.node;
-  if (!node.joined_running_job) return node.resumed ? node.resumed->checkpoint.position() : Bytes();
+Snapshot position_of_job(WorkerGeneration& generation) {
   Snapshot fetched;
   const auto is_lost = error_of([&] {
     fetched = transfer::fetch(generation.port, {kPositionPart}, transfer::Fetch::Into::memory);
   });
-  if (!is_lost) return fetched.content_of(kPositionPart);
+  if (!is_lost) return fetched;
   generation.fail(
       Error("all nodes that knew the job's position have failed before a new node had received it; "
             "continue from the last checkpoint with --resume",
             ErrorCode::state_lost));
+}
+
+[[noreturn]] void admit(WorkerGeneration& generation) {
+  AdmitNodes call;
+  if (generation.is_leader()) generation.port.call(call);
+  for (;;) generation.sum({});  // the new generation aborts it
 }
 
 }  // namespace
@@ -32,9 +36,17 @@ void Boundaries::start() {
   slot_.until_done([this](WorkerGeneration& generation) {
     generation.finish_if_concluded();
     writes_checkpoints_ = generation.node.checkpoints != nullptr;
-    position_.start(generation.log(), target_of_process(generation),
-                    generation.node.joined_running_job);
-    if (program_.exists()) program_.fetch(generation);
+    const NodeGeneration& node = generation.node;
+    Bytes target = node.resumed ? node.resumed->checkpoint.position() : Bytes();
+    Donors donors;
+    if (node.joined_running_job) {
+      const Snapshot position = position_of_job(generation);
+      target = position.content_of(kPositionPart);
+      donors = try_decode<Donors>(position.note).value_or(Donors{});
+    }
+    position_.start(generation.log(), target, node.joined_running_job);
+    joins_late_ = !donors.holders.empty();
+    if (program_.exists()) program_.fetch(generation, donors);
   });
   meter_.set_loading(position_.target() != nullptr);
   model_.start(position_.target() != nullptr);
@@ -145,12 +157,23 @@ bool Boundaries::wants_pause(WorkerGeneration& generation, double since) {
 
 // A pause that is repeated admits nobody, so a stream of new nodes cannot starve the job.
 void Boundaries::pause() {
+  bool admits_afterwards = false;
   operations_.run({.name = kPause,
                    .work =
-                       [this](WorkerGeneration& generation) {
-                         pause_in_pass(generation, generation.closed_last_pass);
+                       [&](WorkerGeneration& generation) {
+                         admits_afterwards = pause(generation, generation.closed_last_pass, true);
                        },
                    .before_end = save_alone});
+  if (!admits_afterwards) return;
+  slot_.until_done(
+      [](WorkerGeneration& generation) {
+        if (generation.closed_last_pass) admit(generation);
+      },
+      save_alone);
+}
+
+void Boundaries::enter_job() {
+  if (!joins_late_) pause();
 }
 
 void Boundaries::pause_between_epochs() {
@@ -170,29 +193,35 @@ void Boundaries::checkpoint_local_steps(WorkerGeneration& generation) {
   checkpoints_.write_own_replica_if_due(generation);
 }
 
-void Boundaries::pause_in_pass(WorkerGeneration& generation, bool may_admit) {
+bool Boundaries::pause(WorkerGeneration& generation, bool may_admit, bool allows_late_members) {
   const bool admits =
       generation.any(may_admit && generation.is_leader() && *generation.node.cluster_wants_pause);
   if (generation.stopping()) conclude(generation, Concluded::early, true);
-  if (admits) admit(generation);
-  if (generation.is_first_of_node()) transfer::release(generation.port, kPositionPart);
+  if (admits) {
+    const Donors donors =
+        allows_late_members ? program_.copy_for_late_members(generation) : Donors{};
+    hold_position(generation, donors);
+    if (donors.holders.empty()) admit(generation);
+  } else if (generation.is_first_of_node()) {
+    transfer::release(generation.port, kPositionPart);
+  }
   checkpoints_.write_if_due(generation);
   last_pause_ = generation.job_seconds();
+  return admits;
 }
 
 // Every node holds the position before the leader proposes, so it outlives any of them.
-void Boundaries::admit(WorkerGeneration& generation) {
+void Boundaries::hold_position(WorkerGeneration& generation, const Donors& donors) {
   // A strict run checkpoints the start of its pass, but a new process needs the current counters.
   if (generation.start_of_pass && position_.here().loop) mark_blocks();
   if (generation.is_first_of_node()) {
     const Bytes position = position_.encode();
     transfer::hold(generation.port, kPositionPart,
-                   {hash_bytes(position.span()), "", {Part::in_memory(kPositionPart, {position})}});
+                   {hash_bytes(position.span()),
+                    encode_as_text(donors),
+                    {Part::in_memory(kPositionPart, {position})}});
   }
   generation.sum({});
-  AdmitNodes call;
-  if (generation.is_leader()) generation.port.call(call);
-  generation.sum({});  // the new generation aborts it
 }
 
 // After a membership change some workers may be past this point, so the next operation stops

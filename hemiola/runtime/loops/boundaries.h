@@ -3,7 +3,8 @@
 //
 // Between epochs and steps a *pause* is a collective operation of its own, so it is repeated after
 // a membership change, and a process that joins enters the job through it. Between blocks it is
-// part of the loop's pass, which the new process simply continues.
+// part of the loop's pass, which the new process simply continues. Late members
+// (steps/state_machine.h) are admitted right after a pause instead, so that nobody waits for them.
 #pragma once
 
 #include <exception>
@@ -50,12 +51,12 @@ class Boundaries {
   bool checkpoint_is_requested() const { return checkpoints_.is_requested(); }
   // In a loop that trains: whether this worker should ask the leader for a pause.
   bool wants_pause(WorkerGeneration& generation, double since = 0);
-  void pause();
+  void enter_job();  // for a process that joins, once it has arrived between epochs or steps
   void pause_between_epochs();  // if anything waits for it
   // First brings all workers together, and averages their replicas.
   void pause_between_steps(const std::function<bool()>& reaches_boundary);
   void checkpoint_local_steps(WorkerGeneration& generation);  // after mark(), if one is due
-  void pause_in_pass(WorkerGeneration& generation, bool may_admit = true);
+  void pause_in_pass(WorkerGeneration& generation) { pause(generation, true, false); }
   // After a collective operation: stops on request if there is no boundary to wait for.
   void stop_outside_loop();
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how, bool at_boundary = false);
@@ -87,7 +88,10 @@ class Boundaries {
  private:
   void arrive(bool continues_loop);
   void after_mark();
-  void admit(WorkerGeneration& generation);
+  void pause();
+  // Returns true if the pass must be closed before the nodes are admitted.
+  bool pause(WorkerGeneration& generation, bool may_admit, bool allows_late_members);
+  void hold_position(WorkerGeneration& generation, const Donors& donors);
   void warn_of_obstacle();
   void note_end_of_training(bool by_break);
 
@@ -106,7 +110,7 @@ class Boundaries {
     std::exception_ptr failure = nullptr;
   };
   std::optional<Break> break_;
-  bool writes_checkpoints_ = false;
+  bool writes_checkpoints_ = false, joins_late_ = false;
   uint64_t steps_at_mark_ = 0;  // 0 in a loop without boundaries
   double last_pause_ = 0;       // in the job's seconds
   std::set<std::string> warnings_;

@@ -40,7 +40,7 @@ void EpochLoop::continue_from_target(uint32_t count) {
   boundaries_.arrive_between_epochs();
   if (position_.joins()) {
     work_before_epoch_ = work_done();
-    return boundaries_.pause();
+    return boundaries_.enter_job();
   }
   if (records_.is_open()) records_.drop_last(is_mid_epoch);
   const bool stays_ended = saved.has_ended && saved.count == count && count != Run::kEndless;

@@ -179,8 +179,10 @@ NodeLink Node::link_for_cluster() {
           .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },
           .state_size =
               [this] {
-                return standbys::StateSize{nodes_for_tables(),
-                                           declared().state_bytes(config_.cluster.nodes)};
+                const NodeGeneration* const generation = state_->generation();
+                const bool pauses = !generation || !generation->allows_late_members();
+                return standbys::StateSize{
+                    nodes_for_tables(), pauses ? declared().state_bytes(config_.cluster.nodes) : 0};
               },
           .drain = [this](std::span<const NodeId> nodes) { return state_->drain(nodes); },
           .on_standings = [this](auto standings) { publish(standings); }};
@@ -326,11 +328,14 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
           accepts_outdated);
     };
   }
-  cluster.defer_departures(false);
+  cluster.set_catch_up({});
   state_->renew(core, membership, storage,
                 {[&cluster] { return cluster.wants_pause().load(); },
-                 [&cluster](bool defers) { cluster.defer_departures(defers); },
-                 [&cluster](const StepSample& step, Instant now) { cluster.on_step(step, now); }});
+                 [&cluster](const CatchUp& catch_up) { cluster.set_catch_up(catch_up); },
+                 [&cluster](const StepSample& step, Instant now) { cluster.on_step(step, now); },
+                 [this](Duration lost) {
+                   if (recorder_) recorder_->add_to_pause_of_join(lost);
+                 }});
   cluster.record_conclusion(state_->concluded());
   if (NodeGeneration* generation = state_->generation()) {
     generation->cluster_wants_pause = &cluster.wants_pause();
@@ -358,6 +363,8 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
       (launchers == membership.members.end() ? membership.members[0] : *launchers).node == self_;
   generation.memory = memory_ ? &*memory_ : nullptr;
   if (generation.exact_rows) set_memory_of(*generation.exact_rows);
+  if (generation.allows_late_members() && !generation.steps->knows_job)
+    generation.steps->late_steps = affordable_late_steps(*generation.steps);
   generation.has_room_for = std::bind_front(&Node::has_room_for_copy, this);
   generation.log = log_to(*setup_.events);
   generation.checkpoints = checkpoints_.get();
@@ -398,6 +405,14 @@ bool Node::has_room_for_copy(uint64_t bytes) const {
   if (driver_.simulated) return bytes <= memory_limit(config_) / 4;
   const uint64_t copies = declared().tables().empty() ? 1 : nodes_on_this_machine();
   return 2 * bytes <= spare_memory(memory_limit(config_), copies);
+}
+
+uint32_t Node::affordable_late_steps(const steps::NodeSteps& steps) const {
+  const auto state = static_cast<uint64_t>(declared().state_bytes(config_.cluster.nodes));
+  uint32_t count = steps.options.tuning.most_late_steps;
+  while (count > 0 && !has_room_for_copy(state + count * steps.accumulator.size() * sizeof(float)))
+    --count;
+  return count;
 }
 
 RunReport& Node::report() {

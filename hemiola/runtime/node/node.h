@@ -106,6 +106,7 @@ class Node {
   uint64_t nodes_on_this_machine() const;
   void set_memory_of(steps::HeldRows& rows);
   bool has_room_for_copy(uint64_t bytes) const;
+  uint32_t affordable_late_steps(const steps::NodeSteps& steps) const;
   RunReport& report();
 
   const NodeSetup& setup_;

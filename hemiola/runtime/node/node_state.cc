@@ -194,7 +194,8 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
 }
 
 void NodeState::start_steps(const Resumed* resumed) {
-  steps_->has_model = true;
+  steps_->has_model = steps_->knows_job = true;
+  steps_->is_newcomer = false;
   if (steps_->rows) {
     steps_->rows->has_been_filled = true;
     const Manifest* const manifest = resumed ? &resumed->checkpoint.manifest() : nullptr;

@@ -48,13 +48,17 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   replicas_.end_exchanges(generation);  // or others could wait for this worker in a round
   has_peers_ = generation.place().nodes > 1;
   if (!compared_after_) compared_after_ = model_.steps_done();
+  note_transfer(generation, model_.take_time_of_fetch());
   Duration loading;
   steps::Arrive arrive;
   arrive.arrival = arrival(generation.node.number.value, generation.port.peek_time());
   arrive.arrival.wants_pause = wants_pause;
   for (call_steps(generation, arrive); arrive.answer != Answer::proceed;
        call_steps(generation, arrive)) {
-    if (arrive.answer == Answer::committed) return model_.release(generation), false;
+    if (arrive.answer == Answer::committed) {
+      model_.release(generation, true);
+      return false;
+    }
     if (arrive.answer == Answer::save_state) {
       model_.offer(generation);
     } else {
@@ -65,21 +69,26 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
     if (std::ranges::count(model_.convictions, one) == 0) model_.convictions.push_back(one);
   }
   if (!model_.other_bits) model_.other_bits = std::move(arrive.other_bits);
-  if (const double cost = (arrive.time_of_transfers + loading).seconds(); cost > 0) {
-    const double budget = generation.node.steps->options.tuning.repair_budget;
-    next_repair_ = generation.port.peek_time() + seconds(cost / budget);
-  }
-  on_proceed(arrive.arrival, generation.node.number.value);
-  model_.release(generation);
+  note_transfer(generation, arrive.proceed.time_of_transfers + loading);
+  const bool has_late_members = arrive.proceed.has_late_members;
+  if (arrive.arrival.is_step() && !has_late_members)
+    generation_of_last_step_ = generation.node.number.value;
+  on_proceed(arrive.arrival);
+  model_.release(generation, has_late_members);
   return true;
 }
 
-void Arrivals::on_proceed(const steps::Arrival& arrival, uint64_t generation) {
+void Arrivals::note_transfer(WorkerGeneration& generation, Duration cost) {
+  const double budget = generation.node.steps->options.tuning.repair_budget;
+  if (cost > Duration{})
+    next_repair_ = generation.port.peek_time() + seconds(cost.seconds() / budget);
+}
+
+void Arrivals::on_proceed(const steps::Arrival& arrival) {
   if (arrival.model) compared_after_ = model_.steps_done();
   if (arrival.model || arrival.is_step()) set_aside_.reset();
   next_ = Check::none;
   if (!arrival.is_step()) return;
-  generation_of_last_step_ = generation;
   if (!arrival.model || !is_check_due() || model_.steps_done() == 0) return;
   if (arrival.model->is_finite()) return model_.note_finite();
   model_.require_finite();

@@ -1,9 +1,9 @@
 // The program's side of steps/arrival_barrier.h.
 //
-// Models are compared and may be repaired every `check_every` steps, and in the first step of a
-// generation. They are also compared in the first operation after a step that may use them, which
-// precedes any checkpoint or save. Later ones are too late, because an evaluation or once() may
-// change the model of a single node.
+// Models are compared and may be repaired every `check_every` steps, and in a generation's steps up
+// to the first without late members. They are also compared in the first operation after a step
+// that may use them, which precedes any checkpoint or save. Later ones are too late, because an
+// evaluation or once() may change the model of a single node.
 #pragma once
 
 #include <algorithm>
@@ -35,7 +35,8 @@ class Arrivals {
 
   Check check_in(uint64_t generation) const;
   steps::Arrival arrival(uint64_t generation, Instant now) const;
-  void on_proceed(const steps::Arrival& arrival, uint64_t generation);
+  void note_transfer(WorkerGeneration& generation, Duration cost);
+  void on_proceed(const steps::Arrival& arrival);
   bool has_stepped() const { return compared_after_ && model_.steps_done() > *compared_after_; }
 
   const PositionTracker& position_;
@@ -45,8 +46,8 @@ class Arrivals {
   bool has_peers_ = false;                                          // at that arrival
   Check next_ = Check::repair;
   std::optional<uint64_t> compared_after_;  // steps
-  uint64_t generation_of_last_step_ = 0;
-  Instant next_repair_;  // of rounding, at the earliest
+  uint64_t generation_of_last_step_ = 0;    // without late members
+  Instant next_repair_;                     // of rounding, at the earliest
   std::optional<ProgramModel::Hashes> set_aside_;
 };
 

@@ -43,7 +43,7 @@ std::optional<uint32_t> MicroBatchLoop::next() {
   }
   if (model_.is_local()) {
     computing_ = local_.next(upcoming_);
-    if (!computing_) end_step(local_.end(model_.last_step()));
+    if (!computing_) end_step({local_.end(model_.last_step())});
   } else {
     next_exact();
   }
@@ -59,8 +59,9 @@ void MicroBatchLoop::next_exact() {
   const auto attempt = [&](WorkerGeneration& generation) {
     steps::NextMicroBatch next;
     next.step = model_.steps_done();
-    if (meet(generation)) call_steps(generation, next);
-    if (!next.assignment) return end_step(generation.node.steps->committed);
+    meet(generation);
+    call_steps(generation, next);
+    if (next.committed) return end_step(*next.committed);
     computing_ = next.assignment->index;
     is_audit_ = next.is_audit;
     upcoming_ = std::move(next.assignment->upcoming);
@@ -126,9 +127,9 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
   return is_added;
 }
 
-void MicroBatchLoop::end_step(steps::StepOutcome outcome) {
-  model_.end_step(std::move(outcome));
-  meter_.work.advance();
+void MicroBatchLoop::end_step(const steps::CommittedStep& step) {
+  model_.end_step(step);
+  if (!step.copy) meter_.work.advance();  // a replay does not show that this process can work
   std::erase_if(upcoming_, [](const UpcomingMicroBatch& next) { return next.steps_ahead == 0; });
   if (!records_.counts_work() || model_.is_local()) return;
   const StepTotals& totals = model_.last_step().totals;

@@ -32,7 +32,7 @@ class MicroBatchLoop {
  private:
   void take_share();
   void next_exact();
-  void end_step(steps::StepOutcome outcome);
+  void end_step(const steps::CommittedStep& step);
   bool meet(WorkerGeneration& generation);
   void require_valid(const Contribution& contribution) const;
 

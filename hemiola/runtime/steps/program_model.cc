@@ -4,6 +4,7 @@
 
 #include <cmath>
 #include <fstream>
+#include <stdexcept>
 #include <utility>
 
 #include "hemiola/core/error_of.h"
@@ -17,6 +18,8 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr const char* kOfferedState = "state";
+constexpr const char* kStateAtAdmission = "state at admission";
+constexpr const char* kMomentumPart = "outer momentum";
 
 // Libraries choose their kernels by the processor's make, instruction sets and caches.
 uint64_t hash_of_processor() {
@@ -54,11 +57,66 @@ ProgramModel::ProgramModel(const BorrowedReplicas& replicas, Variables& variable
                  true});
 }
 
-void ProgramModel::fetch(WorkerGeneration& generation) {
+Donors ProgramModel::copy_for_late_members(WorkerGeneration& generation) {
+  const NodeGeneration& node = generation.node;
+  if (!node.allows_late_members()) return {};
+  const auto machine_of = [](const Member& member) { return member.domain.machine; };
+  const Member& self = node.self();
+  bool holds = std::ranges::find(node.members, machine_of(self), machine_of)->node == self.node;
+  if (holds) {
+    Snapshot own = snapshot();
+    holds = node.has_room_for(own.borrowed_bytes());
+    if (holds) {
+      own.detach();
+      own.id = mix(self.instance, node.number.value);
+      transfer::hold(generation.port, kStateAtAdmission, std::move(own));
+      holds_copy_ = true;
+    }
+  }
+  Donors donors{.generation = node.number.value};
+  for (const Member& member : node.members) donors.members.push_back(member.instance);
+  for (const uint32_t rank :
+       generation.all_gather(std::vector(holds, node.tables.place().self.value)))
+    donors.holders.push_back(donors.members.at(rank));
+  return donors;
+}
+
+// The donors' bytes may differ, so each is tried alone: that of this machine, and then by
+// seniority.
+void ProgramModel::fetch_copy(WorkerGeneration& generation, const Donors& donors) {
+  std::vector<Member> holders, newcomers;
+  for (const Member& member : generation.node.members) {
+    if (std::ranges::count(donors.holders, member.instance) > 0) holders.push_back(member);
+    if (std::ranges::count(donors.members, member.instance) == 0) newcomers.push_back(member);
+  }
+  std::ranges::stable_partition(holders, [&](const Member& holder) {
+    return holder.domain.machine == generation.node.self().domain.machine;
+  });
+  holds_copy_ = true;
+  const Instant start = generation.port.now();
+  for (const Member& holder : holders) {
+    fetched_ = fetch_state(
+        generation,
+        {kStateAtAdmission, mix(holder.instance, donors.generation), {holder.node}, newcomers});
+    time_of_fetch_ = generation.port.now() - start;
+    if (fetched_) return;
+  }
+  generation.fail(std::runtime_error(
+      "the nodes that held the job's state for this new process have left; it must start again"));
+}
+
+void ProgramModel::fetch(WorkerGeneration& generation, const Donors& donors) {
   node_ = generation.node.steps;
   steps::AwaitState await;
+  await.knows_donors = !donors.holders.empty();
   for (call_steps(generation, await); await.offer; call_steps(generation, await))
     fetched_ = fetch_offered(generation, *std::exchange(await.offer, std::nullopt));
+  if (fetched_) replicas_.adopt_momentum(generation, fetched_->content_of(kMomentumPart).span());
+  start_ = std::move(await.start);
+  if (await.knows_donors) {
+    fetch_copy(generation, donors);
+    start_ = {decode_state_note(fetched_->note).open, fetched_->content_of(kGridPart)};
+  }
   const Resumed* resumed = generation.node.resumed;
   if (resumed && resumed->checkpoint.manifest().sequence > 0) {
     fetched_ = resumed->checkpoint.program_state();
@@ -72,6 +130,8 @@ void ProgramModel::offer(WorkerGeneration& generation) {
   uint64_t id = copy_on_offer_;
   if (id == 0) {
     Snapshot own = snapshot();
+    if (const auto momentum = replicas_.momentum(generation); !momentum.empty())
+      own.parts.push_back(Part::in_memory(kMomentumPart, {Bytes::borrow(momentum, nullptr)}));
     const Member& self = generation.node.self();
     own.id = id = mix(self.node.value, self.instance, ++offers_);
     if (generation.node.has_room_for(own.borrowed_bytes())) own.detach();
@@ -91,13 +151,18 @@ std::optional<Snapshot> ProgramModel::fetch_offered(WorkerGeneration& generation
   for (const NodeId receiver : offer.to) wanted.relays.push_back(members.at(receiver.value));
   uses_transfer_ = true;
   copy_on_offer_ = 0;
+  return fetch_state(generation, wanted);
+}
+
+std::optional<Snapshot> ProgramModel::fetch_state(WorkerGeneration& generation,
+                                                  const transfer::Wanted& wanted) {
   const Instant start = generation.port.now();
   Snapshot fetched;
   const auto is_dropped = error_of(
       [&] { fetched = transfer::fetch(generation.port, wanted, transfer::Fetch::Into::memory); });
   generation.idle = generation.idle + (generation.port.now() - start);
   if (is_dropped) return std::nullopt;
-  steps::AcceptState accept(fetched.content_of(kGridPart));
+  steps::AcceptState accept;
   call_steps(generation, accept);
   return fetched;
 }
@@ -109,7 +174,11 @@ Duration ProgramModel::replace_with(WorkerGeneration& generation, const steps::S
   return generation.port.peek_time() - start;
 }
 
-void ProgramModel::release(WorkerGeneration& generation) {
+void ProgramModel::release(WorkerGeneration& generation, bool has_late_members) {
+  if (holds_copy_ && !has_late_members) {
+    transfer::release(generation.port, kStateAtAdmission);
+    holds_copy_ = false;
+  }
   copy_on_offer_ = 0;
   if (uses_transfer_) transfer::release(generation.port, kOfferedState);
   uses_transfer_ = false;
@@ -130,8 +199,10 @@ void ProgramModel::begin_step(uint32_t micro_batches) {
   micro_batches_ = micro_batches;
 }
 
-void ProgramModel::end_step(steps::StepOutcome outcome) {
-  outcome_ = std::move(outcome);
+void ProgramModel::end_step(const steps::CommittedStep& step) {
+  outcome_ = step.outcome;
+  copy_of_result_ = step.copy;
+  if (!is_local()) start_ = step.next;
   if (first_exponent_ == steps::kAllZero) {
     const auto exponent = steps::largest_of_gradient(outcome_.largest, model_.tensors);
     if (steps::has_sum(exponent)) first_exponent_ = exponent;
@@ -141,9 +212,7 @@ void ProgramModel::end_step(steps::StepOutcome outcome) {
 }
 
 Snapshot ProgramModel::snapshot() const {
-  const bool is_behind = steps_done_ < node_->open.step;
-  steps::OpenStep open = is_behind ? node_->previous : node_->open;
-  const steps::RoundingGrid& grid = node_->accumulator.grid();
+  steps::OpenStep open = start_.open;
   if (is_local()) open.step = steps_done_;
   const StateNote note{digest_of(model_, model_.identity), std::move(open),
                        micro_batches_ > 0 || fetched_, outcome_};
@@ -151,8 +220,7 @@ Snapshot ProgramModel::snapshot() const {
   for (const auto piece : model_.save())
     pieces.push_back(Bytes::borrow(piece, model_.owner_of ? model_.owner_of(piece) : nullptr));
   Snapshot own{0, encode_as_text(note), {Part::in_memory(model_.state_file, std::move(pieces))}};
-  if (const Bytes& units = is_behind ? grid.state_before_commit() : grid.state(); !units.empty())
-    own.parts.push_back(Part::in_memory(kGridPart, {units}));
+  if (!start_.grid.empty()) own.parts.push_back(Part::in_memory(kGridPart, {start_.grid}));
   return own;
 }
 
@@ -238,7 +306,7 @@ std::span<float> ProgramModel::result(size_t tensor) const {
   }
   const bool is_used =
       tensor < outcome_.largest.size() && outcome_.largest[tensor] != steps::kUnused;
-  return is_used ? node_->accumulator.result(tensor) : std::span<float>();
+  return is_used ? node_->accumulator.result(tensor, copy_of_result_) : std::span<float>();
 }
 
 StepMemory ProgramModel::pinnable_memory() {

@@ -17,6 +17,14 @@ namespace hemiola::runtime {
 // A clock that stands still while the worker waits for others.
 Instant busy_time(WorkerGeneration& generation);
 
+// It goes with the position to the new nodes.
+struct Donors {
+  std::vector<uint64_t> members, holders;  // the instances of their processes
+  uint32_t generation = 0;
+
+  auto fields() { return std::tie(members, holders, generation); }
+};
+
 class ProgramModel {
  public:
   ProgramModel(const BorrowedReplicas& replicas, Variables& variables);
@@ -29,20 +37,24 @@ class ProgramModel {
   uint64_t steps_done() const { return steps_done_; }
   uint32_t micro_batches() const { return micro_batches_; }  // of the open step; 0 outside of one
   void begin_step(uint32_t micro_batches);
-  void end_step(steps::StepOutcome outcome);
+  void end_step(const steps::CommittedStep& step);
   void skip_to(uint64_t steps) { steps_done_ = steps; }
   const steps::StepOutcome& last_step() const { return outcome_; }
   std::span<float> result(size_t tensor) const;
   StepMemory pinnable_memory();
 
+  // Collective, before an admission. Each machine that has room holds a copy of the state, so that
+  // the job need not wait for the new nodes. If any does, these become late members.
+  Donors copy_for_late_members(WorkerGeneration& generation);
   // A new process fetches the state from a node or a checkpoint, and loads it at its target.
-  void fetch(WorkerGeneration& generation);
+  void fetch(WorkerGeneration& generation, const Donors& donors);
+  Duration take_time_of_fetch() { return std::exchange(time_of_fetch_, {}); }  // of such a copy
   void load(bool continues_loop);
   // For the two answers to Arrive. The snapshot is held until release(), over generations.
   void offer(WorkerGeneration& generation);
   // Returns the time that loading has taken.
   Duration replace_with(WorkerGeneration& generation, const steps::StateOffer& offer);
-  void release(WorkerGeneration& generation);
+  void release(WorkerGeneration& generation, bool has_late_members);
   // The state that was set aside, or else the current one. Throws Error unless it is finite.
   Snapshot snapshot_for_checkpoint();
   void set_aside();
@@ -66,6 +78,8 @@ class ProgramModel {
 
  private:
   Snapshot snapshot() const;
+  void fetch_copy(WorkerGeneration& generation, const Donors& donors);
+  std::optional<Snapshot> fetch_state(WorkerGeneration& generation, const transfer::Wanted& wanted);
   // Returns nothing if the donor has dropped it, which is followed by a new generation.
   std::optional<Snapshot> fetch_offered(WorkerGeneration& generation,
                                         const steps::StateOffer& offer);
@@ -82,8 +96,11 @@ class ProgramModel {
   steps::Exponent first_exponent_ = steps::kAllZero;  // of the run's first gradient that has one
   uint32_t micro_batches_ = 0;
   steps::StepOutcome outcome_;
+  float* copy_of_result_ = nullptr;
+  steps::StepStart start_;  // of step `steps_done_`
   std::optional<Snapshot> fetched_, set_aside_;
-  bool uses_transfer_ = false;
+  bool uses_transfer_ = false, holds_copy_ = false;
+  Duration time_of_fetch_;
   uint64_t offers_ = 0, copy_on_offer_ = 0;  // a count, and an id unless it is 0
   std::optional<uint64_t> finite_after_;     // steps_done() when the model was last found finite
 };

@@ -29,7 +29,7 @@ std::optional<uint64_t> StepLoop::first(const void* handle, uint64_t count,
         "epochs()");
   }
   if (position_.target() && !continue_from_target()) return std::nullopt;
-  if (joins) boundaries_.pause();
+  if (joins) boundaries_.enter_job();
   open_ = handle;
   mark();
   // The program may have changed its model since the last loop, and the scheme must know that.

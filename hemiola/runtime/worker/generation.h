@@ -73,6 +73,8 @@ struct NodeGeneration {
   std::vector<WorkerTotals> earlier_totals = {};  // by local worker, of earlier generations
   std::atomic<uint64_t> examples_done{0};
 
+  // Local steps have no results to replay, and a late program could read the rows of later steps.
+  bool allows_late_members() const { return steps && !borrowed_replicas && !exact_rows; }
   const Member& self() const { return members[tables.place().self.value]; }
 };
 
