@@ -59,10 +59,10 @@ class Meter {
   }
 
   void begin_block(double time) {
-    if (++blocks_ == 1) first_block_ = snapshot(time);
+    if (++blocks_ == 1) first_block_ = counters_at(time);
     if (end_ || has_finished_epoch_) return;
     if (!begin_) {
-      if (effort_ >= kTargetEffort / 4 && blocks_ > 2 * workers_) begin_ = snapshot(time);
+      if (effort_ >= kTargetEffort / 4 && blocks_ > 2 * workers_) begin_ = counters_at(time);
     } else if (effort_ >= kTargetEffort && blocks_ >= begin_->blocks + 3 * workers_) {
       finish(time);
     }
@@ -77,7 +77,7 @@ class Meter {
       return finish(time);
     }
     has_finished_epoch_ = true;
-    begin_ = snapshot(time);
+    begin_ = counters_at(time);
   }
 
   std::stop_token stopped() const { return stop_.get_token(); }
@@ -104,12 +104,12 @@ class Meter {
   struct Step {
     double time, examples, computing_seconds;
   };
-  struct Snapshot {
+  struct Counters {
     double time, bytes;
     uint64_t blocks;
   };
 
-  Snapshot snapshot(double time) const { return {time, bytes_, blocks_}; }
+  Counters counters_at(double time) const { return {time, bytes_, blocks_}; }
 
   void add_effort(double effort) {
     effort_ += effort;
@@ -117,7 +117,7 @@ class Meter {
   }
 
   void finish(double time) {
-    end_ = snapshot(time);
+    end_ = counters_at(time);
     stop_.request_stop();
   }
 
@@ -126,7 +126,7 @@ class Meter {
   double effort_ = 0, bytes_ = 0;
   uint64_t blocks_ = 0;
   bool has_finished_epoch_ = false;
-  std::optional<Snapshot> first_block_, begin_, end_;
+  std::optional<Counters> first_block_, begin_, end_;
   std::stop_source stop_;
 };
 

@@ -21,7 +21,7 @@ namespace {
 
 constexpr uint32_t kModeBits = 0777;
 
-void require_valid_snapshot(bool is_valid) {
+void require_valid_pack(bool is_valid) {
   if (!is_valid) throw Error("the files that the launcher shares are damaged or too large");
 }
 
@@ -67,7 +67,7 @@ FolderCopy::FolderCopy(const std::string& job_name) {
 std::optional<Fetch> FolderCopy::on_new_channel(const SharedJob& job, const std::string& run_id) {
   const std::string version = fmt::format("{} {:x}", run_id, job.hash);
   if (std::exchange(version_, version) != version) {
-    require_valid_snapshot(job.listing.bytes > 0 && job.listing.bytes <= Listing::kMaxBytes);
+    require_valid_pack(job.listing.bytes > 0 && job.listing.bytes <= Listing::kMaxBytes);
     missing_ = {{job.listing.offset, {"", job.listing.bytes, job.hash}}};
     received_.clear();
   }
@@ -84,12 +84,12 @@ std::optional<Fetch> FolderCopy::request() const {
 }
 
 std::optional<Fetch> FolderCopy::on(const Chunk& chunk) {
-  require_valid_snapshot(!missing_.empty());
+  require_valid_pack(!missing_.empty());
   received_ += chunk.bytes;
   const Listing::File file = missing_.front().file;
   if (received_.size() < file.bytes) return std::nullopt;
   const std::string content = std::exchange(received_, {});
-  require_valid_snapshot(content.size() == file.bytes && hash_bytes(content) == file.hash);
+  require_valid_pack(content.size() == file.bytes && hash_bytes(content) == file.hash);
   missing_.pop_front();
   const bool is_listing = file.path.empty();
   if (is_listing) {
@@ -155,7 +155,7 @@ bool FolderCopy::set_aside_all_but(const Listing& listing) const {
 
 void FolderCopy::adopt(const std::string& encoded_listing) {
   const auto listing = decode_as<Listing>(encoded_listing);
-  require_valid_snapshot(listing && listing->files.size() <= Listing::kMaxFiles);
+  require_valid_pack(listing && listing->files.size() <= Listing::kMaxFiles);
   const bool has_set_aside =
       read_regular_file(lock_path_) != version_ && set_aside_all_but(*listing);
   std::ignore = ::ftruncate(lock_.get(), 0);
@@ -164,7 +164,7 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
 
   uint64_t offset = 0, missing_bytes = 0;
   for (const Listing::File& file : listing->files) {
-    require_valid_snapshot(file.bytes <= Listing::kMaxBytes - offset);
+    require_valid_pack(file.bytes <= Listing::kMaxBytes - offset);
     require_safe(file);
     const std::string path = path_ + "/" + file.path;
     const bool is_same = is_regular_file(path) &&

@@ -1,4 +1,4 @@
-// The launcher's side of --share: a snapshot of its working folder, as a pack (Listing). Other
+// The launcher's side of --share: a copy of its working folder, as a pack (Listing). Other
 // machines thus get the same files whenever they join, even if the user has gone on editing.
 #pragma once
 

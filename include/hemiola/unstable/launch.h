@@ -47,9 +47,9 @@ struct LaunchOptions {
   // built-in model. Any other is a user program: its exit codes need not have the meanings of those
   // of `hemiola`, and it may keep running after the job has ended.
   std::vector<std::string> command;
-  // Machines that have no command of their own get this one, and a snapshot of the working folder.
+  // Machines that have no command of their own get this one, and a copy of the working folder.
   bool shares_folder = false;
-  // Files and folders that belong to that snapshot even if git ignores them.
+  // Files and folders that belong to that copy even if git ignores them.
   std::vector<std::string> included;
   // The launcher starts its nodes on these machines, round-robin. Empty: on this machine.
   std::vector<std::string> hosts;
