@@ -1,7 +1,7 @@
 // One authenticated connection to a peer, with or without TLS. It never blocks, and only the holder
 // of the loop lock may use it.
 //
-// Exact steps, probes and file transfers keep megabytes in flight, and a heartbeat behind them
+// Exact steps, probes and snapshots keep megabytes in flight, and a heartbeat behind them
 // would make a healthy node look silent. Their messages are therefore *bulk*: they keep their order
 // among themselves, but other messages overtake every bulk frame whose sending has not begun.
 #pragma once

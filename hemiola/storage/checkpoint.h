@@ -6,7 +6,8 @@
 //      manifest, which completes the checkpoint. Only then does it remove older checkpoints.
 //   3. All nodes fetch the collector's report, and delete the files that it has copied.
 //
-// If a disk fails or a node leaves, the checkpoint is lost with a warning, and training continues.
+// If a disk fails or a node leaves, the checkpoint is lost, and training continues. The collector
+// warns of that, unless it is the one that has left.
 #pragma once
 
 #include <atomic>
@@ -44,8 +45,8 @@ class Checkpoints {
     bool has_untried_collector = false;  // on another machine
     bool is_last = false;                // of the run
   };
-  // Returns when `parts` borrow nothing any more: at once, or else when they are written. The
-  // collector's `manifest` counts, with the leader's progress log. REQUIRES: no node is_busy().
+  // Returns at once, unless `parts` borrow memory: then it writes them first. The collector's
+  // `manifest` is published, with the leader's progress log. REQUIRES: no node is_busy().
   void begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort& port);
 
   enum class Stage : uint8_t { writing_parts, completing, awaiting_collector, idle };

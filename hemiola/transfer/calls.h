@@ -34,8 +34,8 @@ struct TransferCall : Call {
   Op op;
 };
 
-// Serves `snapshot` in place of any other with that name, or else drops that and its download. One
-// with borrowed bytes is dropped when the workers stop.
+// Drops what the node holds under that name, and any download of it that no call waits for. Then it
+// serves `snapshot`, if there is one. One with borrowed bytes is dropped when the workers stop.
 struct Hold : TransferCall {
   explicit Hold(std::string its_name, std::optional<Snapshot> held = {})
       : TransferCall(Op::hold), name(std::move(its_name)), snapshot(std::move(held)) {}

@@ -1,6 +1,7 @@
 """Keeps a job's checkpoints at a URL, so that the job survives the loss of all its disks.
 
-The leader uploads in the background. If the job has no checkpoint, every node downloads the newest.
+The node that has completed a checkpoint uploads it in the background. If the job has no checkpoint,
+every node downloads the newest.
 """
 
 from __future__ import annotations
