@@ -75,7 +75,8 @@ Checkpoints::Checkpoints(CheckpointOptions options, Manifest base_manifest, JobD
 
 void Checkpoints::begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort& port) {
   HEMIOLA_CHECK(!is_busy() && (begun_.empty() || plan.number > begun_.back()));
-  begun_.push_back(manifest.sequence = plan.number);
+  begun_.push_back(plan.number);
+  manifest.sequence = plan.number;
   manifest.nodes = static_cast<uint32_t>(plan.members.size());
   const bool is_collector = plan.rank == plan.collector;
   if (is_collector) std::ranges::move(parts_with_names(data_), std::back_inserter(parts.parts));
@@ -152,9 +153,12 @@ void Checkpoints::collect(Writing& writing, uint32_t rank, WorkerPort& port) {
     if (rank == plan.collector) return list_parts(writing.parts, writing.manifest);
     const transfer::Wanted wanted = share_of(plan, rank);
     Snapshot files = transfer::fetch(port, wanted, transfer::Fetch::Into::listing);
-    const Report holders = Report::from(files);
-    if (!holders.error.empty()) return void(report = {holders.error, holders.code});
-    if (holders.log) writing.manifest.progress_log = *holders.log;
+    const Report of_holder = Report::from(files);
+    if (!of_holder.error.empty()) {
+      report = {of_holder.error, of_holder.code};
+      return;
+    }
+    if (of_holder.log) writing.manifest.progress_log = *of_holder.log;
     if (fetch_shards(port, wanted, rank, files, writing.path, store_))
       report.copied.push_back(rank);
     list_parts(files, writing.manifest);

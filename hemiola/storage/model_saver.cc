@@ -102,7 +102,9 @@ uint64_t ModelSaver::publish(const std::vector<Member>& members, WorkerPort& por
   for (const StoredFile& file : manifest.files()) {
     if (std::ranges::count(kept, file) == 0) move_into_place(file.name);
   }
-  sync(), move_into_place(name), sync();
+  sync();  // so that no crash leaves the manifest without its files
+  move_into_place(name);
+  sync();
   std::error_code ignored;
   for (const std::string& file : outdated) fs::remove(file, ignored);
   has_published_ = true;

@@ -80,8 +80,10 @@ void Download::begin(Snapshot listing) {
   taken_ = received_ = 0;
   memory_ = allocate_for_snapshot(size_);
   uint64_t offset = 0;
-  for (Part& part : listing_->parts)
-    part.pieces = {Bytes(memory_, std::exchange(offset, offset + part.size), part.size)};
+  for (Part& part : listing_->parts) {
+    part.pieces = {Bytes(memory_, offset, part.size)};
+    offset += part.size;
+  }
 }
 
 void Download::on_range(NodeId from, uint64_t offset, const Bytes& bytes, Instant now) {
@@ -99,7 +101,8 @@ void Download::ask_for_ranges(Instant now, Outbox& out) {
     const auto size = static_cast<uint32_t>(std::min<uint64_t>(chunk_bytes_, size_ - asked_));
     out.send(*source_, Kind::ask_snapshot,
              encode(Request{number_, wanted.name, listing_->id, asked_, size}));
-    window_.on_begun(std::exchange(asked_, asked_ + size), now);
+    window_.on_begun(asked_, now);
+    asked_ += size;
   }
 }
 

@@ -37,15 +37,19 @@ Snapshot write_parts(const Snapshot& snapshot, const std::string& folder, const 
   for (const Part& part : snapshot.parts) {
     PartFile file{{.name = part.name, .path = folder + "/" + part.name}};
     require_done(file.create(store), "create", file.part.path);
+    const auto flush = [&] {
+      file.write(buffer);
+      buffer.clear();
+    };
     const auto append = [&](std::span<const std::byte> bytes) {
-      if (buffer.size() + bytes.size() >= kBufferBytes) file.write(buffer), buffer.clear();
+      if (buffer.size() + bytes.size() >= kBufferBytes) flush();
       for (; bytes.size() >= kBufferBytes; bytes = bytes.subspan(kBufferBytes))
         file.write(bytes.first(kBufferBytes));
       buffer.insert(buffer.end(), bytes.begin(), bytes.end());
     };
     if (part.feed) part.feed(append);
     for (const Bytes& piece : part.pieces) append(piece.span());
-    file.write(buffer), buffer.clear();
+    flush();
     file.finish();
     files.parts.push_back(std::move(file.part));
   }
@@ -98,7 +102,8 @@ bool fetch_files(WorkerPort& port, Wanted wanted, Snapshot& listing, const std::
   const auto append = [&](std::span<const std::byte> bytes) {
     while (next != listing.parts.end()) {
       const size_t count = std::min<uint64_t>(bytes.size(), next->size - file.part.size);
-      file.write(std::exchange(bytes, bytes.subspan(count)).first(count));
+      file.write(bytes.first(count));
+      bytes = bytes.subspan(count);
       if (file.part.size < next->size) return;
       file.finish();
       if (file.part.crc32 != next->crc32) throw Error(next->name + " has arrived damaged");
@@ -108,22 +113,22 @@ bool fetch_files(WorkerPort& port, Wanted wanted, Snapshot& listing, const std::
     }
   };
   wanted.id = listing.id;
-  Hold relay(wanted.name, listing);
-  relay.is_being_fetched = true;
-  if (!wanted.relays.empty()) port.call(relay);
+  const bool relays = !wanted.relays.empty();
+  if (relays) {
+    Hold growing(wanted.name, listing);
+    growing.is_being_fetched = true;
+    port.call(growing);
+  }
   std::exception_ptr failure;
   try {
-    append({});
+    append({});  // completes any empty files at the start
     uint64_t offset = 0;
     fetch_bytes(port, wanted, offset, listing.size(), append);
     require_done(store.sync_folder(folder), "sync", folder);
   } catch (const Error&) {
     failure = std::current_exception();
   }
-  if (!wanted.relays.empty()) {
-    Hold result(wanted.name, failure ? std::nullopt : std::optional(listing));
-    port.call(result);
-  }
+  if (relays) failure ? release(port, wanted.name) : hold(port, wanted.name, listing);
   if (failure) std::rethrow_exception(failure);
   return true;
 }

@@ -107,8 +107,8 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
     emit_and_record(NodesChanged{generation.node.number.value, generation.place().nodes,
                                  counts.lost, counts.joined, counts.left});
   } else if (!std::exchange(has_started_, true)) {
-    if (generation.node.number.value ==
-        1) {  // it may have begun with more or fewer than were planned
+    // It may have begun with more or fewer nodes than were planned.
+    if (generation.node.number.value == 1) {
       summary_.nodes = generation.place().nodes;
       summary_.workers = summary_.nodes * generation.place().workers_per_node;
     }
