@@ -101,6 +101,7 @@ class Coordinator {
                                                  Instant now, Outbox& out);
 
   void set_catch_up(CatchUp catch_up) { catch_up_ = std::move(catch_up); }
+  bool have_all_caught_up() const { return all_have_model_but({}) && !catch_up_.has_late_members; }
   // Nodes that leave or are dismissed wait until this has moved the rows that only they hold.
   using Drainer = std::function<Drain(std::span<const NodeId>)>;
   void drain_with(Drainer drain) { drain_ = std::move(drain); }

@@ -131,14 +131,18 @@ void Coordinator::end_after_removal(size_t remaining, Instant now, Outbox& out) 
 }
 
 bool Coordinator::all_have_model_but(std::span<const NodeId> nodes) const {
-  return std::ranges::all_of(catch_up_.without_model, [&](NodeId rank) {
-    return std::ranges::count(nodes, membership_.members.at(rank.value).node) > 0;
-  });
+  size_t lacking = catch_up_.without_model.size();
+  for (const NodeId node : nodes) {
+    if (const auto rank = membership_.rank_of(node))
+      lacking -= catch_up_.without_model.count(NodeId{*rank});
+  }
+  return lacking == 0;
 }
 
 // The node repeats its request with every heartbeat.
 void Coordinator::let_hung_node_leave(NodeId node, Instant now, Outbox& out) {
-  if (phase_ != Phase::running || !options_.survives_failures || !all_have_model_but({})) return;
+  if (phase_ != Phase::running || !options_.survives_failures) return;
+  if (!all_have_model_but(std::span(&node, 1))) return;
   if (planner_.is_blocked() || membership_.nodes() == 1 || !membership_.rank_of(node)) return;
   last_removal_ = {"the program of " + name_of(node) + " hung"};
   planner_.approve({.leaving = {node}});
@@ -170,9 +174,9 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 
 // If the job cannot continue without the nodes that have to leave, it shuts down gracefully.
 void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
-  if (phase_ != Phase::running || !shutdown_reason_.empty() || !all_have_model_but({})) return;
+  if (phase_ != Phase::running || !shutdown_reason_.empty()) return;
   const auto departure = planner_.next_departure(now, out);
-  if (!departure) return;
+  if (!departure || !all_have_model_but(departure->leaving)) return;
   const std::string names = names_of(departure->leaving);
   const bool is_singular = departure->leaving.size() == 1;
   const std::string staying = number_of(departure->staying, "node");
@@ -217,9 +221,8 @@ std::vector<standbys::Standing> Coordinator::judge_machines(standbys::StateSize 
   if (!may_change) return {};
   std::vector<standbys::Standing> standings;
   if (dismissed_.empty()) {
-    standbys_.on_replays(catch_up_.replay_seconds);
-    auto changes =
-        standbys_.update(planner_.joining(), planner_.asking_to_leave(), state, now, out);
+    auto changes = standbys_.update(planner_.joining(), planner_.asking_to_leave(), state,
+                                    catch_up_, now, out);
     dismissed_ = std::move(changes.dismissed);
     standings = std::move(changes.standings);
   }

@@ -85,9 +85,9 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   for (const auto& [from, request] : std::exchange(deferred_requests_, {})) {
     coordinator_->on_message(request, now, out);
   }
-  const bool can_admit = !store_.unreachable_since() && !store_.belongs_to_other_run() &&
-                         catch_up_.without_model.empty();  // all would wait for these in the pause
-  wants_pause_ = is_shutting_down() || (can_admit && coordinator_->has_node_to_admit());
+  const bool can_propose = !store_.unreachable_since() && !store_.belongs_to_other_run();
+  wants_pause_ = is_shutting_down() || (can_propose && coordinator_->has_node_to_admit() &&
+                                        coordinator_->have_all_caught_up());
 }
 
 void ClusterStateMachine::on_timer(uint64_t tag, Instant now, Outbox& out) {
@@ -125,7 +125,6 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     std::erase_if(silent, [&](NodeId peer) { return !detector_.is_overdue(peer, now); });
     coordinator_->note_silent(std::move(silent));
     keep_accounts(now);
-    coordinator_->set_catch_up(catch_up_);
     coordinator_->drain_with(node_.drain);
     coordinator_->on_tick(now, out, all_heard);
     status_.set_leader_status(coordinator_->status(now), now);

@@ -98,7 +98,9 @@ class ClusterStateMachine : public StateMachine {
   void set_replacement_time(Duration time) { options_.replacement_time = time; }
   // On the leader: whether the job has been asked to stop.
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
-  void set_catch_up(CatchUp catch_up) { catch_up_ = std::move(catch_up); }  // on the leader
+  void set_catch_up(CatchUp catch_up) {
+    if (coordinates()) coordinator_->set_catch_up(std::move(catch_up));
+  }
   // Call this in each generation, before the node is ready. All members then learn of it with the
   // progress log, even if this node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
@@ -296,7 +298,6 @@ class ClusterStateMachine : public StateMachine {
   std::optional<Blocked> blocked_;
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
-  CatchUp catch_up_;
   std::atomic<bool> wants_pause_ = false;
   NodeLink node_;
   bool was_hung_ = false;  // it has asked to leave for that reason

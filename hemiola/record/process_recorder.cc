@@ -99,12 +99,12 @@ void ProcessRecorder::end_pause(double time) {
 }
 
 void ProcessRecorder::add_to_pause_of_join(double seconds) {
-  std::optional<double> time;  // one change may have several incidents
-  for (Incident& incident : process_.incidents | std::views::reverse) {
-    if (!time && incident.kind == Incident::Kind::joined) time = incident.time;
-  }
-  for (Incident& incident : process_.incidents) {
-    if (incident.changes_membership() && incident.time == time) incident.pause_seconds += seconds;
+  const auto latest_first = process_.incidents | std::views::reverse;
+  const auto join = std::ranges::find(latest_first, Incident::Kind::joined, &Incident::kind);
+  if (join == latest_first.end()) return;
+  for (Incident& incident : process_.incidents) {  // one change may have several
+    if (incident.changes_membership() && incident.time == join->time)
+      incident.pause_seconds += seconds;
   }
   changes_.incidents = true;
 }

@@ -6,8 +6,7 @@
 // - Of two programs with different positions or data, the junior one fails. No step is committed
 //   before all have arrived, so nothing that it has computed in this step counts.
 // - A new process that is no late member fetches the state of the first program to arrive, and
-// loads it
-//   when it reaches the same position. The job cannot get past that position without it.
+//   loads it when it reaches the same position. The job cannot get past that position without it.
 // - A step does not wait for a late member. One that arrives after the others have compared their
 //   models enters the step if it has one of these models, and is otherwise awaited at the next.
 // - If the programs announce digests of their models, the jury decides between weights that are far

@@ -96,7 +96,8 @@ struct NextMicroBatch : StepCall {
   // Out: either the single micro-batch to compute, or the commit.
   std::optional<Assignment> assignment;
   std::shared_ptr<const CommittedStep> committed;
-  bool is_audit = false;  // out: AnswerAudit follows instead of a claim
+  bool is_next_committed = false;  // out: so the program need not hash its model for that step
+  bool is_audit = false;           // out: AnswerAudit follows instead of a claim
 };
 
 // It has no effect if the request came in an earlier generation.

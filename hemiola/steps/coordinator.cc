@@ -8,7 +8,7 @@
 namespace hemiola::steps {
 namespace {
 
-// A node that always arrives late may never be measured.
+// A node that always arrives last may never be measured.
 constexpr uint32_t kMostWarmUpSteps = 8;
 
 }  // namespace
@@ -45,7 +45,7 @@ Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
       scheduler_(nodes_, options.tuning.time_between_assignments),
       sample_{.nodes = std::vector<NodeSpeed>(nodes_)} {
   for (NodeId node{0}; node.value < nodes_; ++node.value) catch_up_.without_model.insert(node);
-  cluster_.on_catch_up(catch_up_);
+  report_catch_up();
   if (!options.tables.empty()) rows_.emplace(options, members);
 }
 
@@ -67,11 +67,11 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       catch_up_.without_model.erase(message.from);
       barrier_.on_state_received(message.from, now);
       planner_->set_has_model(message.from, true);
-      cluster_.on_catch_up(catch_up_);
+      report_catch_up();
       break;
     case Kind::replay_time:
       catch_up_.replay_seconds[message.from] = decode<ReplayTime>(message.body).shortest.seconds();
-      return cluster_.on_catch_up(catch_up_);
+      return report_catch_up();
     case Kind::local_step_begun:
       return on_local_step(message.from, decode<LocalStepBegun>(message.body), now, out);
     case Kind::claim:
@@ -105,6 +105,12 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   }
   advance(now, out);
   measure_wait_for_newcomers(now, out);
+  if (catch_up_.has_late_members != barrier_.has_late_members()) report_catch_up();
+}
+
+void Coordinator::report_catch_up() {
+  catch_up_.has_late_members = barrier_.has_late_members();
+  cluster_.on_catch_up(catch_up_);
 }
 
 void Coordinator::on_timer(Instant now, Outbox& out) {
@@ -141,7 +147,7 @@ void Coordinator::resume(Instant now, Outbox& out) {
   if (auto failure = rows_ ? rows_->resume(now, out) : std::nullopt)
     return fail(std::move(*failure), out);
   statuses_.clear();
-  cluster_.on_catch_up(catch_up_);
+  report_catch_up();
   send_to_all(Kind::open_step, encode(open_), out);
 }
 
@@ -199,7 +205,7 @@ void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, 
 
 void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out) {
   if (arrival.is_step() && arrival.steps_done < open_.step) return;  // it has crossed the commit
-  if (catch_up_.replay_seconds.erase(node) > 0) cluster_.on_catch_up(catch_up_);
+  if (catch_up_.replay_seconds.erase(node) > 0) report_catch_up();
   const bool is_first = !barrier_.position();
   if (options_.tuning.sabotage == Sabotage::skips_late_audit && barrier_.is_late(node))
     unaudited_.erase(node);

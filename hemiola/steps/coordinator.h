@@ -69,6 +69,7 @@ class Coordinator {
   bool are_all_reported() const;  // REQUIRES: a node has arrived
   bool is_audit_of_newcomers() const;
   void measure_wait_for_newcomers(Instant now, Outbox& out);
+  void report_catch_up();
   void wake_by(Instant when, Outbox& out);
   void open_scheduler(Instant now);
   void assign_again(Instant now);  // the micro-batches that are not in `reports_`

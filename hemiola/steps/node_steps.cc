@@ -55,8 +55,10 @@ void NodeSteps::commit(const OpenStep& next) {
 }
 
 void NodeSteps::forget_steps_before(uint64_t step) {
-  for (auto at = committed.begin(); at != committed.lower_bound(step); at = committed.erase(at)) {
-    if (at->second->copy) copies_.at(at->first).release(0, accumulator.size());
+  committed.erase(committed.begin(), committed.lower_bound(step));
+  while (!copies_.empty() && copies_.begin()->first < step) {
+    copies_.begin()->second.release(0, accumulator.size());
+    released_copies_.insert(copies_.extract(copies_.begin()));
   }
 }
 

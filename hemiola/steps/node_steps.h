@@ -4,7 +4,8 @@
 // in which the protocol keeps the event loop away from the same data:
 //
 // - It calls add() between an accepted claim and its report.
-// - It uses the result after the commit of a step, until it asks to begin the next step.
+// - It uses the result after the commit of a step, until it asks to begin the next step. While the
+//   node is late, that is a copy.
 #pragma once
 
 #include <map>
@@ -86,7 +87,7 @@ struct NodeSteps {
                                       uint32_t terms);
 
   // By step. They stay mapped, because a program may keep views of a result.
-  std::map<uint64_t, Arena<float>> copies_;
+  std::map<uint64_t, Arena<float>> copies_, released_copies_;
 };
 
 }  // namespace hemiola::steps

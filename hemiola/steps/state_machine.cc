@@ -281,6 +281,7 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
   if (call.step < steps_.open.step) {
     require_well_formed(steps_.committed.contains(call.step));
     call.committed = steps_.committed.at(call.step);
+    call.is_next_committed = call.step + 1 < steps_.open.step;
     return true;
   }
   if (audit_) {

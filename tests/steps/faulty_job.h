@@ -89,6 +89,7 @@ class FaultyJob {
   // they can, and half wait for a late member after three steps.
   FaultyJob& with_slow_loading() {
     longest_loading_ = 0.5;
+    fault_window_ = seconds(2.5);
     audit_budget_ = seed_ % 2 == 0 ? 1 : steps::Tuning{}.audit_budget;
     if (seed_ / 2 % 2 == 0) most_late_steps_ = 3;
     return *this;

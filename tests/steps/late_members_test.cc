@@ -84,7 +84,7 @@ TEST(LateMembers, One_that_cannot_catch_up_is_dropped_but_not_one_whose_optimize
     FleetJob job = job_with_newcomer();
     job.ballast_bytes /= 4;
     job.before_work = [&, updates = 0](hemiola::Run& run, size_t machine, FleetWork work) mutable {
-      if (machine == kNewcomer && work == FleetWork::update && (++updates <= 2 || !only_compiles))
+      if (machine == kNewcomer && work == FleetWork::update && (++updates <= 3 || !only_compiles))
         run.spend(3 * kStep);
     };
     UnequalFleet::run(job, [&](UnequalFleet& fleet) {
@@ -96,6 +96,23 @@ TEST(LateMembers, One_that_cannot_catch_up_is_dropped_but_not_one_whose_optimize
       EXPECT_EQ(fleet.verdicts[0].problem, only_compiles ? "" : "slow_update");
     });
   }
+}
+
+TEST(LateMembers, A_second_newcomer_is_admitted_only_when_the_first_has_caught_up) {
+  FleetJob job = job_with_newcomer();
+  job.machines.push_back(job.machines[kNewcomer]);
+  job.settings = {"cluster.admit=all"};
+  job.ballast_bytes /= 4;
+  job.before_work = [](hemiola::Run& run, size_t, FleetWork work) {
+    if (work == FleetWork::loading) run.spend(6 * kStep);
+  };
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    admit_newcomer(fleet);
+    fleet.add(kNewcomer + 1);
+    fleet.measure(0, 50);
+    EXPECT_LT(fleet.longest_step(), 2 * kStep);
+    EXPECT_GT(fleet.computed_by(kNewcomer + 1), 0u);
+  });
 }
 
 TEST(LateMembers, One_whose_link_collapses_is_dropped_although_it_lacks_the_model) {

@@ -76,7 +76,9 @@ TEST(StepFaults, So_it_is_with_compression) {
 
 // Its collective operations are far enough apart for a member to be late.
 Training with_long_epochs(uint64_t seed) {
-  return {.steps_per_epoch = 14, .compress = seed % 3 == 0 ? "quantise(8)" : ""};
+  return {.steps_per_epoch = 14,
+          .ends_with_other_weights = true,
+          .compress = seed % 3 == 0 ? "quantise(8)" : ""};
 }
 
 std::string run_with_late_members(uint64_t seed, Sabotage sabotage, const Training& training,

@@ -131,12 +131,14 @@ class Trainer {
         take_step();
         if (index == 1) evaluate();
         if (index == 2 && training_.checkpoints_in_epoch) run_.checkpoint();
-        if (epoch == 2 && index == 3) break;
+        if (epoch == 2 && index == (training_.ends_with_other_weights ? 12 : 3)) break;
       }
+      if (epoch == 2 && training_.ends_with_other_weights) break;
       model_.learning_rate *= 1.05F;
       evaluate();
       model_.learning_rate *= 1.01F;
     }
+    if (training_.ends_with_other_weights) model_.weights.fill(100);
     run_.barrier();
     if (tables_) observe("the number of rows", tables_->count_rows());
     observe("the end", hash_of_common_state());

@@ -29,6 +29,8 @@ struct Training {
   // It evaluates other weights, as programs do with a moving average, and then restores its own
   // from a copy of which Hemiola does not know.
   bool swaps_weights = false;
+  // It leaves the last epoch late, with `break`, and then loads other weights, such as its best.
+  bool ends_with_other_weights = false;
   // Empty for exact steps. The test must also put it into the job's configuration.
   std::string scheme = {};
   // For sync.compress, see settings_for(). The model then has a tensor that is large enough to be

@@ -137,9 +137,9 @@ void Standbys::on_step(StepSample step, Instant now) {
   }
 }
 
-void Standbys::on_replays(const std::map<NodeId, double>& seconds_by_rank) {
+void Standbys::note_replays(const CatchUp& catch_up) {
   for (auto& [id, record] : records_) record.machine.replay_seconds = 0;
-  for (const auto& [rank, time] : seconds_by_rank) {
+  for (const auto& [rank, time] : catch_up.replay_seconds) {
     Machine& machine = records_[membership_.members.at(rank.value).domain.machine].machine;
     machine.replay_seconds = std::max(machine.replay_seconds, time);
   }
@@ -151,7 +151,7 @@ void Standbys::on_link_measured(NodeId from, const LinkMeasured& measured, Insta
   Record& record = records_[probe.machine];
   (probe.is_from_second ? record.machine.link_to_second : record.machine.link) =
       Link{measured.round_trip, measured.bytes_per_second};
-  if (!probe.is_from_second) record.link = record.machine.link;
+  if (!probe.is_from_second) record.last_link = record.machine.link;
   record.review_at = now + seconds(kReviewSeconds);
 }
 
@@ -316,8 +316,8 @@ void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
 }
 
 Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
-                                   const std::set<NodeId>& leaving, StateSize state, Instant now,
-                                   Outbox& out) {
+                                   const std::set<NodeId>& leaving, StateSize state,
+                                   const CatchUp& catch_up, Instant now, Outbox& out) {
   const uint32_t min_nodes = std::max({options_.min_nodes, state.nodes_for_tables, 1u});
   bar_debtors(membership_.nodes() < min_nodes ? std::map<NodeId, Join>() : joining, now, out);
   if (const auto debtor = debtor_to_dismiss(min_nodes)) return {.dismissed = {*debtor}};
@@ -326,6 +326,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
   if (!is_judging_) return {};
   const std::vector<MachineId> ids = take_census(joining, leaving);
   if (ids.size() < 2) return {};
+  note_replays(catch_up);
   Fleet fleet{.min_nodes = min_nodes,
               .reason_for_min_nodes = state.nodes_for_tables > options_.min_nodes
                                           ? Override::memory
@@ -368,7 +369,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
     const Outcome outcome = standing.verdict.outcome;
     if (outcome == Outcome::undecided && (record.machine.role == Role::standby || !pace)) continue;
     standing.machine = record.machine.name;
-    standing.bytes_per_second = record.link.value_or(Link{}).bytes_per_second;
+    standing.bytes_per_second = record.last_link.value_or(Link{}).bytes_per_second;
     if (pace) standing.share = outcome == Outcome::waits ? 0 : share_of(record.machine, *pace);
     changes.standings.push_back(standing);
     standing.is_news = false;
@@ -395,8 +396,9 @@ void Standbys::apply(const Fleet& fleet, const std::vector<Verdict>& verdicts, s
     standing.verdict = verdict;
 
   if (!waits) {
-    if (machine.role == Role::on_trial && verdict.cause == Verdict::Cause::none && record.link) {
-      precedents_[standing.id] = {present_.size(), *record.link};
+    if (machine.role == Role::on_trial && verdict.cause == Verdict::Cause::none &&
+        record.last_link) {
+      precedents_[standing.id] = {present_.size(), *record.last_link};
       machine.has_failed_trial = false;
     }
     machine.role = Role::member;

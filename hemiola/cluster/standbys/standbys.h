@@ -48,7 +48,6 @@ class Standbys {
 
   void on_membership_changed(Instant now);
   void on_step(StepSample step, Instant now);
-  void on_replays(const std::map<NodeId, double>& seconds_by_rank);
   // The program is between two loops over blocks, so no pass is overdue.
   void on_pause(Instant now) { meter_.on_pause(now); }
   void on_link_measured(NodeId from, const LinkMeasured& measured, Instant now);
@@ -65,7 +64,7 @@ class Standbys {
   // Call it with each heartbeat while the workers run and the membership may change. `leaving` are
   // the members that have asked to leave.
   Changes update(const std::map<NodeId, Join>& joining, const std::set<NodeId>& leaving,
-                 StateSize state, Instant now, Outbox& out);
+                 StateSize state, const CatchUp& catch_up, Instant now, Outbox& out);
 
  private:
   using MachineId = uint64_t;  // FailureDomain::machine
@@ -78,8 +77,8 @@ class Standbys {
     std::optional<Instant> reversed_since = {};  // the verdict has contradicted `standing`
     Instant admitted_at = {}, review_at = {};
     double steps_at_admission = 0;
-    std::optional<Link> link = {};  // as last measured, also after `machine.link` was forgotten
-    uint32_t restored_routes = 0;   // the most that its nodes have reported
+    std::optional<Link> last_link = {};  // also after `machine.link` was forgotten
+    uint32_t restored_routes = 0;        // the most that its nodes have reported
   };
   struct Probe {
     MachineId machine = 0;
@@ -96,6 +95,7 @@ class Standbys {
   // The machines that are there, in the order of Fleet::machines.
   std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
                                      const std::set<NodeId>& leaving);
+  void note_replays(const CatchUp& catch_up);
   Record& note(NodeId node, const Member& member);
   void take_measurements(const Pace& pace, Instant now);
   // Returns true if a verdict needs one.

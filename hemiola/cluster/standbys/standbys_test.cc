@@ -20,7 +20,7 @@ TEST(StandbyRoutes, A_standby_is_measured_again_once_for_each_restored_route) {
       now = now + seconds(1);
       standbys.on_step({{.micro_batches = 10, .bytes = 1e6}, {{0.1, 0, 10}}}, now);
       Outbox out;
-      standbys.update({{join.rank, join}}, {}, {}, now, out);
+      standbys.update({{join.rank, join}}, {}, {}, {}, now, out);
       if (std::ranges::count(out.sends, Kind::measure_link, &Outbox::Send::kind) == 0) continue;
       ++probes;
       standbys.on_link_measured(NodeId{0}, {.peer = join.rank, .bytes_per_second = 1e3}, now);

@@ -12,8 +12,8 @@ void Arrivals::set_model_aside() {
 }
 
 Arrivals::Check Arrivals::check_in(uint64_t generation) const {
-  if (!has_peers_) return Check::none;
   const bool is_step = model_.micro_batches() > 0;
+  if (!has_peers_ || (is_step && model_.is_behind)) return Check::none;
   if (is_step && (is_check_due() || generation != generation_of_last_step_)) return Check::repair;
   if (next_ == Check::comparison && (!has_stepped() || model_.is_local())) return Check::none;
   return next_;
@@ -56,7 +56,8 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   for (call_steps(generation, arrive); arrive.answer != Answer::proceed;
        call_steps(generation, arrive)) {
     if (arrive.answer == Answer::committed) {
-      model_.release(generation, true);
+      next_ = Check::none;
+      model_.release_offer(generation);
       return false;
     }
     if (arrive.answer == Answer::save_state) {
@@ -74,7 +75,8 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   if (arrive.arrival.is_step() && !has_late_members)
     generation_of_last_step_ = generation.node.number.value;
   on_proceed(arrive.arrival);
-  model_.release(generation, has_late_members);
+  model_.release_offer(generation);
+  if (!has_late_members) model_.release_copy(generation);
   return true;
 }
 

@@ -61,6 +61,7 @@ void MicroBatchLoop::next_exact() {
     next.step = model_.steps_done();
     meet(generation);
     call_steps(generation, next);
+    model_.is_behind = next.is_next_committed;
     if (next.committed) return end_step(*next.committed);
     computing_ = next.assignment->index;
     is_audit_ = next.is_audit;

@@ -174,11 +174,11 @@ Duration ProgramModel::replace_with(WorkerGeneration& generation, const steps::S
   return generation.port.peek_time() - start;
 }
 
-void ProgramModel::release(WorkerGeneration& generation, bool has_late_members) {
-  if (holds_copy_ && !has_late_members) {
-    transfer::release(generation.port, kStateAtAdmission);
-    holds_copy_ = false;
-  }
+void ProgramModel::release_copy(WorkerGeneration& generation) {
+  if (std::exchange(holds_copy_, false)) transfer::release(generation.port, kStateAtAdmission);
+}
+
+void ProgramModel::release_offer(WorkerGeneration& generation) {
   copy_on_offer_ = 0;
   if (uses_transfer_) transfer::release(generation.port, kOfferedState);
   uses_transfer_ = false;

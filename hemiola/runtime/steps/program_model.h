@@ -46,15 +46,16 @@ class ProgramModel {
   // Collective, before an admission. Each machine that has room holds a copy of the state, so that
   // the job need not wait for the new nodes. If any does, these become late members.
   Donors copy_for_late_members(WorkerGeneration& generation);
+  void release_copy(WorkerGeneration& generation);
   // A new process fetches the state from a node or a checkpoint, and loads it at its target.
   void fetch(WorkerGeneration& generation, const Donors& donors);
   Duration take_time_of_fetch() { return std::exchange(time_of_fetch_, {}); }  // of such a copy
   void load(bool continues_loop);
-  // For the two answers to Arrive. The snapshot is held until release(), over generations.
+  // For the two answers to Arrive. The snapshot is held until release_offer(), over generations.
   void offer(WorkerGeneration& generation);
   // Returns the time that loading has taken.
   Duration replace_with(WorkerGeneration& generation, const steps::StateOffer& offer);
-  void release(WorkerGeneration& generation, bool has_late_members);
+  void release_offer(WorkerGeneration& generation);
   // The state that was set aside, or else the current one. Throws Error unless it is finite.
   Snapshot snapshot_for_checkpoint();
   void set_aside();
@@ -75,6 +76,7 @@ class ProgramModel {
   bool last_step_was_finite() const;
   void require_finite();
   void note_finite() { finite_after_ = steps_done_; }
+  bool is_behind = false;  // the next step is known to be committed
 
  private:
   Snapshot snapshot() const;
