@@ -85,13 +85,18 @@ TEST(MicroBatchScheduler, A_slow_node_that_arrives_first_leaves_the_work_to_the_
 
 TEST(SpeedEstimate, Neither_compiling_nor_one_stall_makes_a_node_slow_but_two_stalls_do) {
   SpeedEstimate speed;
-  speed.add(60, at_ms(0));
-  EXPECT_TRUE(speed.is_due(1, 1, at_ms(0)));
+  for (const double seconds : {60.0, 60.0, 60.0, 10.0, 0.1}) {
+    speed.add(seconds, at_ms(0));
+    EXPECT_EQ(speed.settled(), 0);
+    EXPECT_TRUE(speed.is_due(1, 1, at_ms(0)));
+  }
   speed.add(0.1, at_ms(0));
   speed.add(11, at_ms(0));
   EXPECT_LT(speed.settled(), 0.2);
   speed.add(11, at_ms(0));
   EXPECT_EQ(speed.settled(), 11);
+  EXPECT_TRUE(speed.is_due(1, 1, at_ms(0)));
+  speed.add(11, at_ms(0));
   EXPECT_FALSE(speed.is_due(1, 1, at_ms(999'000)));
   EXPECT_TRUE(speed.is_due(1, 1, at_ms(1'001'000)));
 }

@@ -17,18 +17,21 @@ class SpeedEstimate {
   static constexpr double kBudget = 0.01;
 
   // `seconds` is the settled() value of an earlier generation.
-  explicit SpeedEstimate(double seconds = 0) : seconds_(seconds), count_(seconds > 0 ? 2 : 0) {}
+  explicit SpeedEstimate(double seconds = 0) : seconds_(seconds), is_settled_(seconds > 0) {}
 
   double seconds() const { return seconds_; }  // 0 until the first measurement
-  // 0 until the second, because the first may include compiling.
-  double settled() const { return count_ >= 2 ? seconds_ : 0; }
+  // 0 while the node may still be warming up, and for as long as it then gets much faster.
+  double settled() const { return is_settled_ ? seconds_ : 0; }
+  // What the measurements until then have taken beyond the node's usual time.
+  double warm_up_seconds() const { return warm_up_seconds_; }
 
   // A single stall counts as at most kOutlier times the estimate.
   void add(double seconds, Instant now) {
     constexpr double kSmoothing = 0.3, kOutlier = 3;
     seconds = std::max(seconds, 1e-9);
     const double outlier = std::exchange(outlier_, seconds > kOutlier * seconds_ ? seconds : 0);
-    if (count_ == 0 || kOutlier * seconds < seconds_) {
+    const bool has_fallen = seconds_ == 0 || kOutlier * seconds < seconds_;
+    if (has_fallen) {
       seconds_ = seconds;
       outlier_ = 0;
     } else if (outlier > 0 && outlier_ > 0) {
@@ -36,8 +39,11 @@ class SpeedEstimate {
     } else {
       seconds_ += kSmoothing * (std::min(seconds, kOutlier * seconds_) - seconds_);
     }
-    count_ = std::min(count_ + 1, 2u);
     measured_at_ = now;
+    if (is_settled_) return;
+    unsettled_seconds_ += seconds;
+    is_settled_ = ++count_ > kWarmUpMicroBatches && !has_fallen;
+    if (is_settled_) warm_up_seconds_ = unsettled_seconds_ - count_ * seconds_;
   }
 
   // Whether to measure the node although it gets no work. The job can hide `hidden` seconds of a
@@ -45,12 +51,19 @@ class SpeedEstimate {
   bool is_due(double hidden, size_t nodes, Instant now) {
     if (!measured_at_) measured_at_ = now;
     const double stall = std::max(seconds_ - hidden, 0.0) * static_cast<double>(nodes);
-    return count_ < 2 || (now - *measured_at_).seconds() >= std::max(stall / kBudget, 4 * hidden);
+    // Two compilations in a row would otherwise keep a fast node idle for a hundred times as long.
+    if (!is_settled_ || outlier_ > 0) return true;
+    return (now - *measured_at_).seconds() >= std::max(stall / kBudget, 4 * hidden);
   }
 
  private:
+  // A program may compile in each of these, for the same time, so their agreement proves nothing.
+  static constexpr uint32_t kWarmUpMicroBatches = 3;
+
   double seconds_;
-  uint32_t count_;
+  bool is_settled_;
+  uint32_t count_ = 0;  // the measurements until it has settled
+  double unsettled_seconds_ = 0, warm_up_seconds_ = 0;
   double outlier_ = 0;  // the last measurement, if it was one
   std::optional<Instant> measured_at_;
 };

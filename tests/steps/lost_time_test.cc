@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdio>
 #include <stdexcept>
+#include <utility>
 
 #include "hemiola/core/random.h"
 #include "tests/steps/awkward.h"
@@ -131,6 +132,43 @@ TEST(LostTime, An_awkward_job_loses_no_node) {
     UnequalFleet::run(job, [&](UnequalFleet& fleet) {
       fleet.steps_in(3 * kHour);
       EXPECT_EQ(fleet.generation(), 1u) << replay(seed);
+    });
+  }
+}
+
+TEST(LostTime, A_newcomer_whose_first_micro_batches_compile_passes_its_trial) {
+  FleetJob job = job_of(2, 1);
+  job.micro_batch_seconds = 0.1;
+  job.machines[1].comes_later = true;
+  int micro_batches = 0;
+  job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
+    if (machine == 1 && work == FleetWork::micro_batch && ++micro_batches <= 3) run.spend(20);
+  };
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+    fleet.settle();
+    fleet.add(1);
+    fleet.steps_in(600);
+    EXPECT_EQ(fleet.generation(), 2u);
+  });
+}
+
+TEST(LostTime, A_newcomer_that_compiles_for_longer_than_the_hang_limit_gets_in_at_a_later_try) {
+  for (const double compiling : {100, 200}) {
+    FleetJob job = job_of(2, 1);
+    job.machines[1].comes_later = true;
+    int processes = 0;
+    bool is_cold = false;
+    job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
+      if (machine == 0) return;
+      if (work == FleetWork::loading) is_cold = true, ++processes;
+      if (work == FleetWork::micro_batch && std::exchange(is_cold, false)) run.spend(compiling);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.steps_in(300);
+      fleet.add(1);
+      for (int hour = 0; hour < 12 && fleet.computed_by(1) < 100; ++hour) fleet.steps_in(kHour);
+      EXPECT_TRUE(fleet.takes_part(1)) << compiling;
+      EXPECT_GT(processes, 1);
     });
   }
 }
