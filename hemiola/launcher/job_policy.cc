@@ -236,6 +236,9 @@ bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
   if (p.report.awaits_code) return is_ending() || !nodes_.at(p.node).is_wanted;
   const bool has_nothing_to_save = !has_begun_ && p.report.joined && !p.report.prepared;
   if (has_nothing_to_save && has_lasted(signalled_at_, kExitTime, now)) return true;
+  // Its node may have reported the job's end, while its program hangs in a warm-up.
+  const bool was_never_ready = has_begun_ && !p.report.prepared && !is_member(p) && !is_proven(p);
+  if (was_never_ready && has_lasted(ending_since_, kExitTime, now)) return true;
   const Times& since = nodes_.at(p.node).since;
   const Duration patience = options_.patience + kGrace;
   if (p.user_program && p.is_graceful() && success_ != Ending::none && !has_failed_) {

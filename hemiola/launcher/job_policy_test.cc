@@ -124,7 +124,8 @@ class ModelJob {
     if (actions.stop_job && !members().empty()) end_job(kStoppedEarlyStatus);
     for (const uint32_t node : actions.kill) {
       Process& p = processes_.at(node);
-      require(p.kill_due || p.ending() == Ending::threw || (!p.is_member && !p.report.outcome),
+      const bool has_nothing_to_save = !p.is_member && !(p.report.outcome && p.report.prepared);
+      require(p.kill_due || p.ending() == Ending::threw || has_nothing_to_save,
               "killed while saving");
       p.killed_by_supervisor = true;
       exit(p, 128 + SIGKILL);
@@ -393,6 +394,21 @@ TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets
   processes[1] = {.node = 1, .joins_later = true, .running = true};
   EXPECT_TRUE(at(60).kill.empty() && at(239).kill.empty());
   EXPECT_EQ(at(240).kill, std::vector{1u});
+}
+
+TEST(JobPolicy, A_process_that_hangs_in_its_warm_up_does_not_outlive_the_job) {
+  FailureHistory history;
+  JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
+  ProcessState member{.user_program = true, .report = {.advanced = true}, .running = true};
+  member.report.outcome.emplace().status = kDoneStatus;
+  ProcessState late{.node = 1, .user_program = true, .joins_later = true, .running = true};
+  late.report.finishing = true;
+  late.report.outcome.emplace().status = kLeftStatus;
+  const auto killed_at = [&](double time) {
+    return policy.update(std::array{member, late}, {}, Instant{} + seconds(time)).kill;
+  };
+  EXPECT_TRUE(killed_at(0).empty());
+  EXPECT_EQ(killed_at(10), std::vector{1u});
 }
 
 TEST(JobPolicy, A_crash_at_the_start_is_tried_again_only_in_a_fleet) {
