@@ -31,6 +31,10 @@ void HangLimits::merge(const HangLimits& other) {
   std::ranges::transform(doubled, other.doubled, doubled.begin(), std::ranges::max);
 }
 
+void HangLimits::allow_for(WorkerSample::State work, Duration took) {
+  raise_limit(measured, work, Duration{kFactor * took.ns});
+}
+
 Duration HangDetector::limit_of(const Worker& worker) const {
   const auto kind = static_cast<size_t>(worker.sample.state);
   if (kind >= limits.measured.size() || limits.measured[kind] == 0) return options_.hang_limit;
@@ -48,8 +52,7 @@ HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples,
     const WorkerSample before = std::exchange(worker.sample, samples[w]);
     const auto& [progress, state] = worker.sample;
     if (progress != before.progress || state != before.state) {
-      raise_limit(limits.measured, before.state,
-                  Duration{HangLimits::kFactor * worker.unchanged.ns});
+      limits.allow_for(before.state, worker.unchanged);
       worker.unchanged = {};
       worker.holds_up.end();
       worker.is_hung = false;

@@ -60,6 +60,7 @@ struct HangLimits {
   // These apply only to work that begins later, because the nodes of a machine hang together.
   ByWork doubled = {};
 
+  void allow_for(WorkerSample::State work, Duration took);
   void merge(const HangLimits& other);
 };
 
