@@ -309,6 +309,8 @@ bool Run::has_state() {
   worker_.slot.start();
   return !worker_.position.target();
 }
+bool Run::has_asked_to_join() const { return worker_.slot.was_used(); }
+bool Run::admits_nodes() const { return worker_.setup.engine().survives(); }
 double Run::now() {
   return worker_.query_generation(
       [](auto& generation) { return (generation.port.now() - Instant{}).seconds(); });

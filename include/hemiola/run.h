@@ -247,6 +247,11 @@ class Run {
   bool is_writer();
   // For adapters of frameworks: false while a new process is on its way to the job's position.
   bool has_state();
+  // A process asks to join in its first loop, collective operation or question about the members.
+  // Until then a running job does not wait for it, so that is the time to compile and warm up.
+  bool has_asked_to_join() const;
+  // Whether a node may join or be replaced while the job runs.
+  bool admits_nodes() const;
   // For adapters: a `break` copies a model of exact steps, whose checkpoint waits for the next
   // call. That can be turned off if the call follows at once.
   void copy_model_at_break(bool copies);

@@ -128,6 +128,9 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("save", [](Self self) { self.call_for_effect(std::mem_fn(&Run::save)); })
       .def("barrier", [](Self self) { self.call_for_effect(std::mem_fn(&Run::barrier)); })
       .def("has_state", [](Self self) { return self.call(std::mem_fn(&Run::has_state)); })
+      .def("has_asked_to_join",
+           [](Self self) { return self.call(std::mem_fn(&Run::has_asked_to_join)); })
+      .def("admits_nodes", [](Self self) { return self.call(std::mem_fn(&Run::admits_nodes)); })
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
       .def("replica", &PythonWorker::replica)

@@ -17,6 +17,8 @@ from hemiola.transformers import Trainer
 class RecordingTrainer(Trainer):
     def training_step(self, model, inputs, labels):
         loss = super().training_step(model, inputs, labels)
+        if not self.run._engine.call("has_asked_to_join"):  # it warms up
+            return loss
         faults.note_micro_batch(self.state.global_step + 1, loss=loss.item(), weight=int(labels),
                                 tokens=inputs["input_ids"].numel(),
                                 operations=Trainer.floating_point_ops(self, inputs),

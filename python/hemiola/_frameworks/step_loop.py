@@ -5,6 +5,7 @@ framework counts the epochs, the whole training is one loop of the engine, so a 
 the job's step before the framework needs it.
 """
 
+import math
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -125,6 +126,19 @@ class _Epoch:
     def close(self) -> None:
         if self._prefetcher:
             self._prefetcher.close()
+
+
+def warm_up(run: Run, compute: Callable[[Any], object], loader: Any, seed: int) -> None:
+    """Run.warm_up() with a framework's DataLoader. It must precede all collective operations."""
+    def first_pass() -> _Epoch | StreamPass:
+        if _has_stream(loader):
+            return Stream(loader.dataset, _batching_of_stream(loader, math.inf, 1),
+                          derive_key(seed), run._random_state, 0).first_pass_of_copy()
+        batches = Batches(loader, derive_key(seed, "epoch", 0))
+        return _Epoch(batches, math.inf, 1, loader.num_workers)
+
+    if isinstance(run, ExactRun):
+        run._warm_up(compute, first_pass)
 
 
 class StepLoop:

@@ -2,22 +2,22 @@
 
 import re
 import warnings
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, NoReturn
 
 import accelerate
 import torch
-from accelerate.utils import recursively_apply
+from accelerate.utils import recursively_apply, send_to_device
 
 from .. import torch as hemiola_torch
 from .._base.arrays import whole_number
 from .._core import Error
-from .._frameworks import reject_unsupported
+from .._frameworks import patch_attributes, reject_unsupported
 from .._frameworks.collectives import NotShareable
 from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
-from .._frameworks.step_loop import check_train_loader
+from .._frameworks.step_loop import check_train_loader, warm_up
 from .._runtime.epochs import Epochs
 from ..torch._refusals import NO_SHARDING, warn_of_missing_schedulers
 from ._output import SingleWriter
@@ -50,6 +50,7 @@ class Accelerator(SingleWriter):
     _has_missed_batches = False  # other nodes have computed some
     _batches_of_step = 0  # that this node has computed
     _last_loss: torch.Tensor | None = None
+    _compute_for_warm_up: Callable[[Any], object] | None = None
 
     def __init__(self, *arguments: Any, scheme: str = "exact", compress: str | None = None,
                  join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
@@ -66,6 +67,16 @@ class Accelerator(SingleWriter):
         if self.device.type != "cpu":  # Accelerate would take the first one in every process
             self.state.device = accelerate.PartialState().device = hemiola_torch.device()
         self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
+
+    def warm_up(self, compute: Callable[[Any], object]) -> None:
+        """Makes epochs() begin with hemiola.torch.Run.warm_up() on the training data.
+
+        `compute` takes a batch, and calls accelerator.backward() on its loss.
+        """
+        if self._training:
+            raise Error("warm_up() comes too late, because this process has joined the job; call "
+                        "it before accelerator.epochs()")
+        self._compute_for_warm_up = compute
 
     def epochs(self, count: int | None = None) -> Iterable[int]:
         """Joins the job, and returns its one loop over epochs, as hemiola.Run.epochs() does.
@@ -229,9 +240,15 @@ class Accelerator(SingleWriter):
         self.run = join_with_launcher(model, [prepared.optimizer for prepared in self._optimizers],
                                       state, **self._join_options)
         seed = self.dataloader_config.data_seed
+        seed = self.run._seed if seed is None else seed
+        if compute := self._compute_for_warm_up:
+            device = getattr(self._dataloaders[0], "device", self.device)  # None without placement
+            with patch_attributes(self, backward=super().backward):
+                warm_up(self.run,
+                        lambda batch: compute(send_to_device(batch, device) if device else batch),
+                        self._training_data, seed)
         training = Training(self.run, self._optimizers, self._training_data,
-                            self.gradient_accumulation_steps,
-                            self.run._seed if seed is None else seed)
+                            self.gradient_accumulation_steps, seed)
         training.main_process.before_closing = self._deliver
         self._trackers.join(training.collectives)
         self._training = training

@@ -16,19 +16,22 @@ from lightning.pytorch.callbacks import ProgressBar
 from lightning.pytorch.loops import _FitLoop
 from lightning.pytorch.strategies import SingleDeviceStrategy
 from lightning.pytorch.trainer.states import TrainerFn
+from lightning.pytorch.utilities.signature_utils import is_param_in_hook_signature
 
 from .. import torch as hemiola_torch
 from .._base.publish import follow, withdraw
 from .._core import Error
+from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
 from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_train_loader
+from .._frameworks.step_loop import StepLoop, check_train_loader, warm_up
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._refusals import state_objects
+from ..torch._warm_up import tolerating_errors
 from . import _loggers, _state
-from ._logged_values import capture, log_sum, sum_and_weight
+from ._logged_values import Call, capture, log_sum, sum_and_weight
 from ._refusals import check_local_steps, check_loops, check_trainer
 from ._tally import Tally, metrics_are_due
 from ._validation import SharedValidation, prepare_batch
@@ -195,6 +198,9 @@ class Strategy(SingleDeviceStrategy):
             check_local_steps(trainer)
             self._tally.defer_time_based_callbacks(trainer)
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
+        with tolerating_errors():
+            warm_up(self.run, self._compute_for_warm_up, trainer.train_dataloader.loader,
+                    self.run._seed)
         self._collectives = Collectives(
             self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))
         _loggers.share_between_nodes(trainer, self._collectives)
@@ -218,6 +224,12 @@ class Strategy(SingleDeviceStrategy):
             if isinstance(callback, ProgressBar) and not self.run._is_leader:
                 callback.disable()
                 self.run._engine.call("show_progress_bar", True)  # should it become the leader
+
+    def _compute_for_warm_up(self, batch: Any) -> None:
+        module = self.lightning_module
+        takes_index = is_param_in_hook_signature(module.training_step, "batch_idx", min_args=2)
+        with patch_attributes(module, _current_fx_name="training_step"):
+            self._forward_and_backward(batch, [0] if takes_index else [], 1)
 
     def _progress(self) -> list[Any]:
         return [_state.progress(self.lightning_module.trainer), self._values.known,
@@ -285,14 +297,9 @@ class Strategy(SingleDeviceStrategy):
     def _compute_micro_batch(self, batch: Any, takes_index: bool) -> None:
         step, trainer = self._step, self.lightning_module.trainer
         accumulation = trainer.accumulate_grad_batches
-        batch = prepare_batch(trainer, batch, dataloader_idx=0)
         index = [step.index * accumulation + step.micro_batch] if takes_index else []
-        with capture(trainer) as logged:
-            output = None if batch is None else super().training_step(batch, *index)
-            loss = output["loss"] if isinstance(output, Mapping) else output
-            if loss is not None:
-                # Lightning divides by the accumulation count even in an epoch's shorter last step.
-                super().backward(loss * (len(step) / accumulation), self.optimizers[0])
+        # Lightning divides by the accumulation count even in an epoch's shorter last step.
+        batch, loss, logged = self._forward_and_backward(batch, index, len(step) / accumulation)
         step.weight(1)
         if self._loop.is_local:
             self._tally.add_micro_batch(batch, logged)
@@ -301,6 +308,18 @@ class Strategy(SingleDeviceStrategy):
             values = self._values.of_micro_batch(
                 step.micro_batch, [(call[0], *sum_and_weight(call, batch)) for call in logged])
         step.record(0 if loss is None else loss, loss is not None, *values)
+
+    def _forward_and_backward(self, batch: Any, index: list[int],
+                              factor: float) -> tuple[Any, torch.Tensor | None, list[Call]]:
+        """Returns the batch as the module has got it, the loss, and what the module has logged."""
+        trainer = self.lightning_module.trainer
+        batch = prepare_batch(trainer, batch, dataloader_idx=0)
+        with capture(trainer) as logged:
+            output = None if batch is None else super().training_step(batch, *index)
+            loss = output["loss"] if isinstance(output, Mapping) else output
+            if loss is not None:
+                super().backward(loss * factor, self.optimizers[0])
+        return batch, loss, logged
 
     def backward(self, closure_loss: torch.Tensor, *arguments: Any, **options: Any) -> torch.Tensor:
         """Gives the parameters the gradients that training_step() has summed."""

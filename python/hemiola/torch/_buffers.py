@@ -131,6 +131,13 @@ class Buffers:
                 buffer.before = torch.empty_like(buffer.tensor)
             buffer.before.copy_(buffer.tensor.detach())
 
+    def restore(self) -> None:
+        """Returns to the values of remember()."""
+        for buffer in self._summed:
+            self._check_shape(buffer)
+            if not torch.equal(buffer.tensor, buffer.before):
+                buffer.tensor.detach().copy_(buffer.before)
+
     def take(self, micro_batch: int, micro_batches: int,
              values: Sequence[Any]) -> tuple[list[torch.Tensor | None], list[float]]:
         """Returns a micro-batch's scaled changes, and restores the buffers.

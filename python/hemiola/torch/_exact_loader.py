@@ -76,6 +76,9 @@ class ExactLoader(Loader):
             if data:
                 data.close()
 
+    def _pass_for_warm_up(self) -> PassData:
+        return _ExactPass(self, derive_key(self._run._seed, 0), 0)
+
     def _indices(self, count: int) -> Generator[int, None, None]:
         steps = self._stepper.engine.steps(
             count, f"{self._describe_batches()}, micro_batch_size={self.micro_batch_size}")
@@ -167,6 +170,10 @@ class CursorLoader(ExactLoader):
                           else _ExactPass(self, derive_key(self._key, number), number))
             self._run._random_state.restore()
         return self._data
+
+    def _pass_for_warm_up(self) -> PassData:
+        return (self._stream.first_pass_of_copy() if self._stream
+                else _ExactPass(self, derive_key(self._key, 0), 0))
 
     def _begin_next_pass(self) -> None:
         self._close_pass()

@@ -1,6 +1,6 @@
 """The Run of a model that is trained in exact or local steps."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import torch
@@ -11,7 +11,7 @@ from ._devices.choice import device_of, devices_of
 from ._devices.rounding import describe_rounding
 from ._embeddings.exact_rows import ExactRows
 from ._embeddings.modules import embeddings_in
-from ._exact_loader import CursorLoader, ExactLoader
+from ._exact_loader import CursorLoader, ExactLoader, PassData
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
 from ._refusals import check_at_least, check_dataset
@@ -20,6 +20,7 @@ from ._run import Run
 from ._state import SmallState, TrainingState
 from ._stepper import NO_SCALER_IN_LOCAL_STEPS, Stepper
 from ._sums import StepSums
+from ._warm_up import warm_up
 
 
 def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
@@ -119,6 +120,16 @@ class ExactRun(Run):
         self._cursor_loaders += 1
         return CursorLoader(self, self._stepper, dataset, options,
                             f"torch_loader_{self._cursor_loaders}")
+
+    def _warm_up_with(self, compute: Callable[[Any], object], loader: Loader) -> None:
+        assert isinstance(loader, ExactLoader)
+        self._warm_up(compute, loader._pass_for_warm_up)
+
+    def _warm_up(self, compute: Callable[[Any], object],
+                 first_pass: Callable[[], PassData]) -> None:
+        if self._engine.call("admits_nodes") and not self._stepper.rows:
+            with self._random_state.undoing_draws(devices_of(self.model)):
+                warm_up(self._stepper._state, self._gradients, compute, first_pass)
 
     def _seed_of_draw(self) -> int:
         return int(torch.randint(2**62, ()))

@@ -76,6 +76,29 @@ class Run(_run.Run, abc.ABC):
             self._random_state.advance()  # the loader has tried the sampler out
         return loader
 
+    def warm_up(self, compute: Callable[[Any], object], loader: Loader) -> None:
+        """Computes three micro-batches and discards them, before this process asks to join.
+
+        A running job then does not wait while a new process compiles, hangs or runs out of memory.
+        Call it before any loop or collective operation, with the model in its training mode. The
+        gradients are cleared, and the buffers and the global random generators are restored, so the
+        result of the training stays the same.
+
+        It does nothing in a job that cannot get another node, and in a model with embeddings of
+        this package. A stream is read from a deep copy, so a generator gets no warm-up.
+
+        Args:
+            compute: takes a micro-batch, and calls backward() on its loss as the loop does.
+            loader: a result of loader().
+        """
+        if not isinstance(loader, Loader):
+            raise Error(f"warm_up() needs a result of run.loader(), not a {type(loader).__name__}")
+        if self._engine.call("has_asked_to_join"):
+            raise Error("warm_up() comes too late, because an earlier loop, collective operation, "
+                        "track() or is_writer has made this process join the job; call it right "
+                        "after run.loader()")
+        self._warm_up_with(compute, loader)
+
     def shard(self, data: Any, batch_size: int = 256,
               collate_fn: Collate | None = None) -> Generator[Any, None, None]:
         """Yields this node's batches of `data`, for an evaluation with mean().
@@ -148,6 +171,9 @@ class Run(_run.Run, abc.ABC):
     @abc.abstractmethod
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         """Implements loader()."""
+
+    def _warm_up_with(self, compute: Callable[[Any], object], loader: Loader) -> None:
+        """Implements warm_up(). Embeddings have no rows before the process has joined."""
 
     def _compare_examples(self, dataset: Any, num_workers: int) -> None:
         if not has_indices(dataset):  # a stream is compared while it is read

@@ -7,8 +7,8 @@ of the program reseeds the global generators from a key: a hash of the seed and 
 import hashlib
 import random
 import struct
-from collections.abc import Callable, Generator
-from contextlib import closing
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import ExitStack, closing, contextmanager
 from typing import TypeVar
 
 import numpy as np
@@ -80,6 +80,19 @@ class SharedRandomState:
     def advance(self) -> None:
         """Makes the state equal again after code that only some nodes have run."""
         self.move_to(derive_key(self._key, "next"))
+
+    @contextmanager
+    def undoing_draws(self, devices: Iterable[torch.device]) -> Iterator[None]:
+        """Afterwards the generators continue as if the body had not run."""
+        with ExitStack() as stack:
+            stack.callback(random.setstate, random.getstate())
+            stack.callback(np.random.set_state, np.random.get_state())
+            stack.callback(torch.set_rng_state, torch.get_rng_state())
+            for device in devices:
+                backend = torch.get_device_module(device)
+                stack.callback(backend.set_rng_state, backend.get_rng_state(device), device)
+            stack.callback(self.restore)  # for the other devices, so it runs first
+            yield
 
     def seed_iterations(self, loop: Generator[T, None, None],
                         number_of: Callable[[T], int]) -> Generator[T, None, None]:

@@ -29,7 +29,7 @@ def _as_float32_array(tensor: torch.Tensor | None) -> np.ndarray | None:
     return tensor.contiguous().numpy()
 
 
-def _make_room(device: torch.device, needed: int) -> None:
+def make_room(device: torch.device, needed: int) -> None:
     """Raises OutOfMemoryError if so many more bytes would not have fitted at PyTorch's peak."""
     memory = torch.get_device_module(device)
     if not hasattr(memory, "mem_get_info"):
@@ -140,8 +140,8 @@ class StepSums:
             for device, wanted in missing.items():
                 values = sum(self._sizes[number] for number in wanted)
                 if is_first:
-                    _make_room(device, sums.bytes_for(values)
-                               + (0 if self._has_updated else values * _FIRST_UPDATE_BYTES))
+                    make_room(device, sums.bytes_for(values)
+                              + (0 if self._has_updated else values * _FIRST_UPDATE_BYTES))
                 sums.reserve(wanted, device)
         except torch.OutOfMemoryError as error:
             if not is_first:

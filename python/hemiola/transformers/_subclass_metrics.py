@@ -91,9 +91,12 @@ class SubclassMetrics:
     def capture(self, compute: Callable[[], Any]) -> tuple[Any, list[Term]]:
         """Returns the result and the metrics of work that only this node does."""
         earlier = self._attributes.take(self._trainer)  # from code that every node runs
-        result = compute(), self._attributes.take(self._trainer)
-        self._attributes.put(self._trainer, earlier)
-        return result
+        try:
+            result = compute()
+        finally:  # the training goes on after a failed warm-up
+            terms = self._attributes.take(self._trainer)
+            self._attributes.put(self._trainer, earlier)
+        return result, terms
 
     def add(self, terms: Iterable[Term] = ()) -> None:
         """Adds the terms, and what is in the trainer's attributes. All nodes must call it alike."""

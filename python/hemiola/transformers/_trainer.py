@@ -33,7 +33,8 @@ from .._frameworks.collectives import Collectives
 from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_train_loader
+from .._frameworks.step_loop import StepLoop, check_train_loader, warm_up
+from ..torch._warm_up import tolerating_errors
 from ._best_weights import BestWeights
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
@@ -156,7 +157,17 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._loop = StepLoop(self.run, loader, batches_per_epoch=batches,
                               accumulation=self.args.gradient_accumulation_steps,
                               max_steps=max_steps, seed=seed)
+        # A schedule-free optimizer would change the parameters in train().
+        with (tolerating_errors(), patch_attributes(self, current_gradient_accumulation_steps=1),
+              patch_attributes(self.optimizer, train=lambda: None)):
+            warm_up(self.run, partial(self._compute_for_warm_up, prepared[0]), loader, seed)
         return prepared
+
+    def _compute_for_warm_up(self, model: torch.nn.Module, inputs: Any) -> None:
+        labels = self._get_num_items_in_batch([inputs], self.args.device)
+        with self._collectives.local():
+            self._subclass_metrics.capture(lambda: self.training_step(
+                model, inputs, labels if labels is None else labels.clamp(1)))
 
     def _join(self) -> hemiola_torch.Run:
         options = {"seed": self.args.seed, **self._join_options}

@@ -35,6 +35,10 @@ def is_stream(dataset: Any) -> bool:
     return isinstance(dataset, Iterable) and not has_indices(dataset)
 
 
+class NotCopyable(Exception):
+    pass
+
+
 class Batching(NamedTuple):
     """All sizes are numbers of examples."""
 
@@ -139,6 +143,14 @@ class Stream:
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._position = _Position(**state) if state else None
+
+    def first_pass_of_copy(self) -> "StreamPass":
+        """Reading it leaves this stream as it is."""
+        try:
+            dataset = copy.deepcopy(self._dataset)
+        except Exception as error:  # it is a generator, or has an open file
+            raise NotCopyable(f"the stream cannot be copied: {error}") from error
+        return StreamPass(Stream(dataset, self.batching, self._key, self._random_state, 0), 0)
 
     def key_of(self, pass_number: int) -> bytes:
         return derive_key(self._key, pass_number)

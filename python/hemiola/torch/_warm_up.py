@@ -1,0 +1,93 @@
+"""Computes a few micro-batches before the process asks to join, and discards what they have done.
+
+A running job does not wait for such a process, so it may compile, hang or run out of memory. The
+warm-up makes no call of the engine, because most of those would ask to join.
+"""
+
+import itertools
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from typing import Any
+
+import torch
+
+from .._core import Error
+from ._data.stream import NotCopyable
+from ._exact_loader import PassData
+from ._gradients import Gradients
+from ._state import TrainingState
+from ._sums import make_room
+
+MICRO_BATCHES = 3  # torch.compile() compiles again for the second shape that it sees
+
+
+def warm_up(state: TrainingState, gradients: Gradients, compute: Callable[[Any], object],
+            first_pass: Callable[[], PassData]) -> None:
+    """The caller restores the random generators."""
+    try:
+        data = first_pass()
+    except NotCopyable as error:
+        _warn_of_cold_start(error)
+        return
+    hooks = [optimizer.register_step_pre_hook(_refuse_update) for optimizer in state.optimizers
+             if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
+    state.buffers.remember()
+    try:
+        with closing(data):
+            for batch in itertools.islice(_micro_batches(data), MICRO_BATCHES):
+                compute(batch)
+                gradients.clear()
+    finally:
+        for hook in hooks:
+            hook.remove()
+        gradients.clear()
+        state.buffers.restore()
+    _warn_if_optimizers_may_not_fit(state)
+
+
+@contextmanager
+def tolerating_errors() -> Iterator[None]:
+    """For a warm-up that the script has not asked for. Its model may rely on a later hook."""
+    try:
+        yield
+    except Exception as error:
+        is_lack_of_memory = isinstance(error, MemoryError | torch.OutOfMemoryError) or any(
+            words in str(error) for words in ("out of memory", "can't allocate memory"))
+        if is_lack_of_memory:
+            raise
+        _warn_of_cold_start(error)
+
+
+def _micro_batches(data: PassData) -> Iterator[Any]:
+    for step in itertools.takewhile(data.micro_batch_count, itertools.count()):
+        for index in range(data.micro_batch_count(step)):
+            yield data.get(step, index, list)
+
+
+def _refuse_update(*_: object) -> None:
+    raise Error("the function of warm_up() calls optimizer.step(), so the nodes would differ; let "
+                "it compute only the loss and its gradient")
+
+
+def _warn_of_cold_start(error: Exception) -> None:
+    warnings.warn("this process joins without a warm-up, so the others may wait for its first "
+                  f"micro-batches ({type(error).__name__}: {error})", stacklevel=1)
+
+
+def _warn_if_optimizers_may_not_fit(state: TrainingState) -> None:
+    """The size of their state is a guess until the first update, so this is no error."""
+    needed: dict[torch.device, int] = {}
+    for optimizer in state.optimizers:
+        for group in optimizer.param_groups if not getattr(optimizer, "state", None) else ():
+            moments = 2 if "betas" in group else bool(group.get("momentum"))
+            for parameter in group["params"]:
+                if parameter.requires_grad and not parameter.is_cpu:
+                    device = parameter.device
+                    needed[device] = needed.get(device, 0) + moments * parameter.nbytes
+    try:
+        for device, size in needed.items():
+            make_room(device, size)
+    except torch.OutOfMemoryError as error:
+        warnings.warn(f"the optimizer's state may not fit beside a micro-batch: {error}",
+                      stacklevel=1)
