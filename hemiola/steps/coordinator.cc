@@ -441,6 +441,8 @@ uint32_t Coordinator::results_needed() const {
 
 void Coordinator::commit(Instant now, Outbox& out) {
   report_step(scheduler_, true, now);
+  if (const auto slow = scheduler_.take_long_warm_up())
+    out.log(Level::warning, warm_up_advice(jury_.name_of(slow->first), slow->second));
   if (rows_) rows_->on_speeds(micro_batch_seconds(), now, false);
   if (rows_) rows_->commit(now, out);
   for (size_t tensor = 0; tensor < open_.ranges.size(); ++tensor) {

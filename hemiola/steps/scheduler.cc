@@ -1,11 +1,14 @@
 #include "hemiola/steps/scheduler.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 #include <map>
 
 #include "hemiola/steps/lease.h"
 #include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::steps {
 namespace {
@@ -24,6 +27,26 @@ MicroBatchScheduler::MicroBatchScheduler(uint32_t nodes, Duration time_between_a
 void MicroBatchScheduler::set_speed(NodeId node, SpeedEstimate speed) {
   nodes_[node.value].speed = speed;
   if (speed.seconds() > 0) default_seconds_ = speed.seconds();
+}
+
+// Nodes that start together also warm up together, which costs none of them much.
+std::optional<std::pair<NodeId, Duration>> MicroBatchScheduler::take_long_warm_up() {
+  constexpr double kLongSeconds = 5;
+  const auto warm_up_of = [](const Node& node) { return node.speed.warm_up_seconds(); };
+  const auto is_settled = [](const Node& node) { return node.speed.settled() > 0; };
+  if (has_reported_warm_up_ || !std::ranges::all_of(nodes_, is_settled)) return std::nullopt;
+  has_reported_warm_up_ = true;
+  const auto [first, last] = std::ranges::minmax_element(nodes_, {}, warm_up_of);
+  const double waited = warm_up_of(*last) - warm_up_of(*first);
+  if (waited < std::max(kLongSeconds, warm_up_of(*first))) return std::nullopt;
+  return std::pair(id_of(*last), seconds(waited));
+}
+
+std::string warm_up_advice(const std::string& node, Duration waited) {
+  return fmt::format(
+      "the job has waited {} for the first micro-batches of {}; to let a process warm up before it "
+      "joins, call run.warm_up(compute, loader) before the training loop",
+      human_seconds(waited.seconds()), node);
 }
 
 void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted, Instant now) {

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -31,6 +32,8 @@ class MicroBatchScheduler {
 
   const SpeedEstimate& speed_of(NodeId node) const { return nodes_[node.value].speed; }
   void set_speed(NodeId node, SpeedEstimate speed);
+  // A node whose warm-up has kept the others waiting, and for how long. At most once.
+  std::optional<std::pair<NodeId, Duration>> take_long_warm_up();
 
   // Begins a step, or begins it again after a failure or an overflow. `accepted` says for each
   // micro-batch whether some node has already added it.
@@ -119,6 +122,9 @@ class MicroBatchScheduler {
   std::vector<bool> accepted_;
   uint32_t unassigned_ = 0;     // the number of micro-batches in all shares
   double default_seconds_ = 0;  // the latest estimate of any node, for unmeasured nodes
+  bool has_reported_warm_up_ = false;
 };
+
+std::string warm_up_advice(const std::string& node, Duration waited);
 
 }  // namespace hemiola::steps

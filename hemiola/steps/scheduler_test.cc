@@ -101,6 +101,23 @@ TEST(SpeedEstimate, Neither_compiling_nor_one_stall_makes_a_node_slow_but_two_st
   EXPECT_TRUE(speed.is_due(1, 1, at_ms(1'001'000)));
 }
 
+TEST(MicroBatchScheduler, It_reports_a_long_warm_up_once_unless_all_nodes_have_had_one) {
+  const auto after_warm_up = [](double seconds) {
+    SpeedEstimate speed;
+    for (const double each : {seconds + 1, 1.0, 1.0, 1.0}) speed.add(each, at_ms(0));
+    return speed;
+  };
+  for (const double of_first : {0, 50}) {
+    MicroBatchScheduler scheduler(2);
+    scheduler.set_speed(kFirst, after_warm_up(of_first));
+    EXPECT_FALSE(scheduler.take_long_warm_up());
+    scheduler.set_speed(kSecond, after_warm_up(60));
+    EXPECT_EQ(scheduler.take_long_warm_up(),
+              of_first == 0 ? std::optional(std::pair(kSecond, seconds(60))) : std::nullopt);
+    EXPECT_FALSE(scheduler.take_long_warm_up());
+  }
+}
+
 // A step has ten micro-batches. Each node has computed one in 10 ms, and has received the rest of
 // its share as a lease. The first node has finished its lease.
 class TwoLeases : public testing::Test {

@@ -90,6 +90,10 @@ void HangDetector::judge_busy(Worker& worker, Job job, Verdict& verdict) {
     warn(limit == options_.hang_limit
              ? "is removed as hung (cluster.hang_limit_s)"
              : "is removed as hung, because no such work has taken nearly as long");
+    if (work == WorkerSample::State::micro_batch && options_.has_steps) {
+      verdict.warning +=
+          "; if it was compiling, call run.warm_up(compute, loader) before the training loop";
+    }
   }
   if (!worker.is_hung && !(delays_stop && (is_awaited || overdue_ > Duration{}))) return;
   if (!worker.is_hung && overdue_ == Duration{}) warn("is removed so that the job can stop");
