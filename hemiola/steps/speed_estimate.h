@@ -15,6 +15,8 @@ class SpeedEstimate {
  public:
   // Measurements may hold up the job for this share of its time.
   static constexpr double kBudget = 0.01;
+  // A program may compile in each of these, for the same time, so their agreement proves nothing.
+  static constexpr uint32_t kWarmUpMicroBatches = 3;
 
   // `seconds` is the settled() value of an earlier generation.
   explicit SpeedEstimate(double seconds = 0) : seconds_(seconds), is_settled_(seconds > 0) {}
@@ -57,9 +59,6 @@ class SpeedEstimate {
   }
 
  private:
-  // A program may compile in each of these, for the same time, so their agreement proves nothing.
-  static constexpr uint32_t kWarmUpMicroBatches = 3;
-
   double seconds_;
   bool is_settled_;
   uint32_t count_ = 0;  // the measurements until it has settled

@@ -317,9 +317,8 @@ bool StepStateMachine::serve_await(AwaitState& call, Outbox& out) {
 
 // The first replays may compile, so the leader hears only of the best of several.
 void StepStateMachine::note_replay(Instant now, Outbox& out) {
-  constexpr size_t kTellingReplays = 3;
   if (const auto since = std::exchange(replaying_since_, now)) replays_.push_back(now - *since);
-  if (replays_.size() >= kTellingReplays)
+  if (replays_.size() > SpeedEstimate::kWarmUpMicroBatches)
     out.send(kLeader, Kind::replay_time, encode(ReplayTime{std::ranges::min(replays_)}));
 }
 

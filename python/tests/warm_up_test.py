@@ -1,5 +1,6 @@
 """A process warms up before it asks to join, so the others do not wait for it."""
 
+import json
 import re
 from pathlib import Path
 
@@ -30,6 +31,34 @@ def test_the_survivor_goes_on_during_a_warm_up_and_keeps_the_bits(kind, fate):
     last = job.events("nodes_changed")[-1]
     assert (last["nodes_lost"], last["nodes_joined"]) == (1, fate != "hangs")
     assert "without a warm-up" not in job.output
+
+
+def test_the_pause_of_a_join_includes_the_wait_for_a_cold_process():
+    job = Job(write_script("""
+        import os, pathlib, time, hemiola.torch, torch
+        from jobs import wait_for_join_requests
+        killed = pathlib.Path("killed")
+        is_cold = killed.exists()
+        model = torch.nn.Linear(1, 1)
+        optimizer = torch.optim.SGD(model.parameters())
+        run = hemiola.torch.join(model, optimizer)
+        for step in run.loader(torch.ones(4, 1), 4, 1, steps=100):
+            for x in step:
+                time.sleep(3 if is_cold else 0.005)
+                is_cold = False
+                model(x).sum().backward()
+            optimizer.step()
+            if step.number == 3 and run.id == 1 and not killed.exists():
+                killed.touch()
+                os.kill(os.getpid(), 9)
+            if step.number == 10 and run.id == 0:
+                wait_for_join_requests(1)
+        """), nodes=2, options=["--verbose", "--out=run"])
+    assert job.wait() == 0
+    processes = json.loads(Path("run/record.json").read_text())["processes"]
+    [join] = (incident for process in processes for incident in process.get("incidents", [])
+              if incident["kind"] == "joined")
+    assert join["pause_seconds"] > 2.5
 
 
 def test_a_stream_keeps_its_place_and_a_generator_gets_no_warm_up():

@@ -134,6 +134,8 @@ class FaultyJob {
       }
       if (hardware_) expected = process.seen;
       if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
+      if (!hardware_ && process.error && is_exclusion(*process.error))
+        return "a healthy node is left out";
       finished = finished || process.seen.hashes.contains("the end");
       tally.joins += process.instance > nodes_ && process.seen.has_model;
       tally.replayed_steps += process.seen.replayed_steps;
