@@ -216,8 +216,9 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
                     encode(StepsFailed{std::move(mismatch->why)}));
   }
   if (!arrival.is_step()) return planner_.value().on_arrival(node);
-  if (steps_ended_ > 0)
-    sample_.nodes[node.value].update_seconds = (now - last_step_ended_).seconds();
+  // A step may end while the node still computes a micro-batch that another one has taken over.
+  const Instant free_since = std::max(last_step_ended_, last_claims_[node]);
+  if (steps_ended_ > 0) sample_.nodes[node.value].update_seconds = (now - free_since).seconds();
   if (is_first) open_scheduler(now);
 }
 
@@ -231,6 +232,7 @@ void Coordinator::open_scheduler(Instant now) {
 }
 
 void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
+  last_claims_[node] = now;
   claim.accepted = !second_opinions_.is_suspect(node) && scheduler_.claim(node, claim, now);
   if (claim.ends_lease) return;
   if (options_.tuning.sabotage == Sabotage::accepts_duplicates) {

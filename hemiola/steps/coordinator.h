@@ -105,6 +105,7 @@ class Coordinator {
   std::set<NodeId> newcomers_;  // until the steps are warm
   std::optional<Instant> waits_for_newcomers_since_;
   std::set<NodeId> unaudited_;  // because of their status, or of a discarded sum
+  std::map<NodeId, Instant> last_claims_;
   bool are_audits_useful_ = true;
   Instant last_audit_;  // or when the generation began
   uint32_t rounds_of_last_audit_ = 1;

@@ -3,9 +3,11 @@
 // that is only awkward, must keep all their machines.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <stdexcept>
+#include <string>
 #include <utility>
 
 #include "hemiola/core/random.h"
@@ -122,7 +124,6 @@ TEST(LostTime, An_awkward_job_loses_no_node) {
     uint64_t updates = 0;
     FleetJob job = job_of(4, seed);
     job.micro_batch_seconds = kMicroBatch;
-    job.settings = {"cluster.admit=all"};
     job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
       if (work == FleetWork::micro_batch)
         run.spend(processes[machine].next_compilation() * kMicroBatch);
@@ -132,6 +133,36 @@ TEST(LostTime, An_awkward_job_loses_no_node) {
     UnequalFleet::run(job, [&](UnequalFleet& fleet) {
       fleet.steps_in(3 * kHour);
       EXPECT_EQ(fleet.generation(), 1u) << replay(seed);
+    });
+  }
+}
+
+// Later compilations spoil a trial now and then. The process of the next one is cold again.
+TEST(LostTime, An_awkward_job_admits_every_machine_that_helps) {
+  constexpr double kMicroBatch = 0.1;  // so that compiling takes up to 30 s
+  for (const uint64_t seed : seeds(3, 40)) {
+    Random random(seed);
+    std::vector processes(4, Awkward(seed));
+    FleetJob job = job_of(4, seed);
+    job.micro_batch_seconds = kMicroBatch;
+    for (size_t m = 1; m < 4; ++m) job.machines[m].comes_later = true;
+    job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
+      if (work == FleetWork::loading) processes[machine] = Awkward(random.below(1'000'000));
+      if (work == FleetWork::micro_batch)
+        run.spend(processes[machine].next_compilation() * kMicroBatch);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      for (size_t m = 1; m < 4; ++m) {
+        const auto has_passed = [&] {
+          return std::ranges::any_of(fleet.verdicts, [&](const MachineJudged& verdict) {
+            return verdict.machine == std::to_string(m) && verdict.takes_part;
+          });
+        };
+        fleet.steps_in(300);
+        fleet.add(m);
+        for (int minute = 0; minute < 240 && !has_passed(); ++minute) fleet.steps_in(60);
+        EXPECT_TRUE(has_passed()) << "machine " << m << "; " << replay(seed);
+      }
     });
   }
 }
