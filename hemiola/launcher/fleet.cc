@@ -453,7 +453,8 @@ IncomingFiles& Fleet::uploads_of(MachineId machine) {
   const auto choose = [this, machine](const Offer& offer) {
     const Connection* from = connection_of(machine);
     const bool is_own = from && hosts_.is_own(hosts_.host_at(from->address));
-    return results_.place_for(offer, is_own ? Role::leader : roster_.role_of(machine));
+    return results_.place_for(offer, is_own ? Role::leader : roster_.role_of(machine),
+                              roster_.has_ended_gracefully());
   };
   return uploads_.try_emplace(machine, choose).first->second;
 }

@@ -55,7 +55,7 @@ Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf prog
   IncomingFiles::clean(checkpoints_);
 }
 
-IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
+IncomingFiles::Place Results::place_for(const Offer& offer, Role sender, bool has_concluded) const {
   const std::filesystem::path folder = offer.folder;
   std::string name = folder / kManifestFile;
   if (!offer.manifest.empty()) {
@@ -65,10 +65,12 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
     const bool is_doubtful = folder.parent_path() == "checkpoints" &&
                              folder.filename().string().starts_with(kDoubtfulPrefix);
     const bool is_checkpoint = (folder == "checkpoints" || is_doubtful) && manifest.sequence > 0;
+    // Only the leader sends its report again after a checkpoint.
+    const bool keeps_report = has_concluded && sender != Role::leader;
     IncomingFiles::Place place;
     if (is_checkpoint)
       place = is_doubtful ? place_for_doubtful(folder.filename(), manifest)
-                          : place_for_checkpoint(manifest);
+                          : place_for_checkpoint(manifest, keeps_report);
     if (is_checkpoint && place.folder.empty()) return {};
     if (offer.files != manifest.files())
       throw Error("the files for " + offer.folder + " differ from their manifest");
@@ -92,7 +94,7 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender) const {
 }
 
 // Machines that were cut off may have used the same numbers.
-IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest) const {
+IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest, bool keeps_report) const {
   const auto rank = [this](const Manifest& m) { return std::pair(progress_of_(m), m.sequence); };
   const auto newest = newest_checkpoint();
   if (newest && rank(manifest) <= rank(*newest)) return {};
@@ -100,8 +102,9 @@ IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest) const {
       std::max({manifest.sequence, damaged_.upto, newest ? newest->sequence + 1 : 1});
   const std::string path = checkpoints_ + "/" + checkpoint_name(number);
   refuse_special_file(path);
-  const auto remove_outdated = [this, number] {
+  const auto remove_outdated = [this, number, keeps_report] {
     remove_old(checkpoints_, number, keep_, disk(), damaged_);
+    if (keeps_report) return;
     remove_report(run_);
     ::unlink((run_ + "/summary.json").c_str());
   };

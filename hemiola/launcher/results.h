@@ -26,7 +26,8 @@ class Results {
  public:
   Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of);
 
-  IncomingFiles::Place place_for(const Offer& offer, Role sender) const;
+  // `has_concluded`: the job has finished or stopped, so the summary here may be its final one.
+  IncomingFiles::Place place_for(const Offer& offer, Role sender, bool has_concluded) const;
   uint32_t next_checkpoint() const;
   std::optional<double> age_of_checkpoint() const;  // of the newest, in seconds
   // Exempts it from rotation, and returns its new path. Returns "" if there is none, or if one has
@@ -42,7 +43,7 @@ class Results {
   std::deque<OutgoingFiles> files_to_resume(const ResumeFlags& resume) const;
 
  private:
-  IncomingFiles::Place place_for_checkpoint(Manifest manifest) const;
+  IncomingFiles::Place place_for_checkpoint(Manifest manifest, bool keeps_report) const;
   IncomingFiles::Place place_for_doubtful(const std::string& name, Manifest manifest) const;
   std::optional<Manifest> newest_checkpoint() const;
   std::vector<std::filesystem::path> paths_meant_by(const std::filesystem::path& name) const;

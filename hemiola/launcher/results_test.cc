@@ -103,7 +103,7 @@ class Uploads : public testing::Test {
       {}, {.run_folder = run_}, [](const Manifest& m) { return std::array<uint64_t, 4>{m.clock}; }};
   Role role_ = Role::leader;
   const IncomingFiles::Choose choose_ = [this](const Offer& offer) {
-    return results_.place_for(offer, role_);
+    return results_.place_for(offer, role_, false);
   };
   std::optional<Workspace> workspace_;
   Instant now_;

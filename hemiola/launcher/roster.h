@@ -118,6 +118,7 @@ class Roster {
   bool is_collecting() const;
   // Whether the leader's machine has reported its end, and its files have arrived.
   bool has_results() const { return has_results_; }
+  bool has_ended_gracefully() const { return has_ended_gracefully_; }  // any member
   bool hears_most_members() const;
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;

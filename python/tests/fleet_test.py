@@ -909,6 +909,27 @@ def test_a_leader_with_a_full_disk_waits_for_space(network, fleet):
     assert "was deleted" not in log_of(a)
 
 
+def begin_upload_of_last_checkpoint(network, fleet):
+    """The leader cannot write it, and its summary arrives first. Returns the agents, and the
+    machine that uploads."""
+    Path("large_state").touch()
+    fleet.listen(IMPATIENT)
+    agents = [fleet.add(a := network.public("a")), fleet.add(b := network.public("b"))]
+    a.shell("cd runs/.joined/*/; mkdir -p checkpoints; mount -t tmpfs -o ro x checkpoints")
+    b.limit(megabits=1)
+    Path("finish").touch()
+    fleet.wait_until(lambda: (fleet.run / "summary.json").exists()
+                     and list(fleet.run.glob("checkpoints/.*/*")))
+    return agents, b
+
+
+def test_the_last_checkpoint_may_arrive_after_the_summary(network, fleet):
+    agents, collector = begin_upload_of_last_checkpoint(network, fleet)
+    collector.limit(megabits=1000)
+    fleet.finish(*agents)
+    assert list(fleet.run.glob("checkpoints/*/manifest.json"))
+
+
 def test_nodes_are_added_and_removed_at_the_launcher(network, fleet):
     fleet.listen()
     agents = [fleet.add(a := network.public("a")), fleet.add(network.public("b"))]

@@ -83,7 +83,7 @@ class Disk {
  private:
   // An escape is caught before it can harm this machine.
   IncomingFiles::Place place_for(const Offer& offer) const {
-    const auto place = results_.place_for(offer, Role::leader);
+    const auto place = results_.place_for(offer, Role::leader, false);
     for (const StoredFile& file : offer.files) {
       const std::string target = fs::path(place.folder + "/" + file.name).lexically_normal();
       HEMIOLA_CHECK(place.folder.empty() || target.starts_with(root_.path("run/")));
