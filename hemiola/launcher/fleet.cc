@@ -277,6 +277,7 @@ uint32_t Fleet::begin(const Flags& flags) {
   if (config_.survives())
     common.settings.push_back({"cluster.max_nodes", std::to_string(max_nodes), "the launcher"});
   roster_.begin(random_id(), std::move(common), max_nodes, config_.cluster.min_nodes);
+  results_.begin_attempt();
   if (!roster_.status_of(roster_.leader()).sees_run_folder) open_first_files(flags.resume);
   return roster_.common_startup().nodes;
 }
@@ -313,11 +314,11 @@ void Fleet::end(JobPolicy::Result& result) {
       return;
     }
   }
-  if (has_succeeded && !roster_.has_results()) {
-    result = {
-        kRetryStatus,
-        {{ErrorCode::unavailable, "the last results of the leader's machine have not arrived"}},
-        JobPolicy::Result::Restart::yes};
+  if (has_succeeded && (!roster_.has_results() || results_.lacks_checkpoint())) {
+    const char* missing = roster_.has_results()
+                              ? "the last checkpoint has not arrived"
+                              : "the last results of the leader's machine have not arrived";
+    result = {kRetryStatus, {{ErrorCode::unavailable, missing}}, JobPolicy::Result::Restart::yes};
   }
   const bool lacks_machines =
       result.exit_code == kRetryStatus

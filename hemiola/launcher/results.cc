@@ -55,7 +55,7 @@ Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf prog
   IncomingFiles::clean(checkpoints_);
 }
 
-IncomingFiles::Place Results::place_for(const Offer& offer, Role sender, bool has_concluded) const {
+IncomingFiles::Place Results::place_for(const Offer& offer, Role sender, bool has_concluded) {
   const std::filesystem::path folder = offer.folder;
   std::string name = folder / kManifestFile;
   if (!offer.manifest.empty()) {
@@ -94,10 +94,12 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender, bool ha
 }
 
 // Machines that were cut off may have used the same numbers.
-IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest, bool keeps_report) const {
+IncomingFiles::Place Results::place_for_checkpoint(Manifest manifest, bool keeps_report) {
   const auto rank = [this](const Manifest& m) { return std::pair(progress_of_(m), m.sequence); };
   const auto newest = newest_checkpoint();
   if (newest && rank(manifest) <= rank(*newest)) return {};
+  if (!latest_offered_ || manifest.sequence >= latest_offered_->sequence)
+    latest_offered_ = manifest;
   const uint32_t number = manifest.sequence =
       std::max({manifest.sequence, damaged_.upto, newest ? newest->sequence + 1 : 1});
   const std::string path = checkpoints_ + "/" + checkpoint_name(number);
@@ -136,6 +138,14 @@ std::optional<Manifest> Results::newest_checkpoint() const {
     }
   }
   return std::nullopt;
+}
+
+bool Results::lacks_checkpoint() const try {
+  if (!latest_offered_) return false;
+  const auto newest = newest_checkpoint();
+  return !newest || progress_of_(*latest_offered_) > progress_of_(*newest);
+} catch (const Error&) {
+  return true;
 }
 
 uint32_t Results::next_checkpoint() const { return next_sequence(checkpoints_); }

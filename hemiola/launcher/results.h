@@ -27,7 +27,11 @@ class Results {
   Results(const EngineConfig& config, const Flags& flags, ProgressOf progress_of);
 
   // `has_concluded`: the job has finished or stopped, so the summary here may be its final one.
-  IncomingFiles::Place place_for(const Offer& offer, Role sender, bool has_concluded) const;
+  IncomingFiles::Place place_for(const Offer& offer, Role sender, bool has_concluded);
+  // Whether the latest checkpoint whose upload has begun in this attempt is further in training
+  // than any that is here.
+  bool lacks_checkpoint() const;
+  void begin_attempt() { latest_offered_.reset(); }
   uint32_t next_checkpoint() const;
   std::optional<double> age_of_checkpoint() const;  // of the newest, in seconds
   // Exempts it from rotation, and returns its new path. Returns "" if there is none, or if one has
@@ -43,7 +47,7 @@ class Results {
   std::deque<OutgoingFiles> files_to_resume(const ResumeFlags& resume) const;
 
  private:
-  IncomingFiles::Place place_for_checkpoint(Manifest manifest, bool keeps_report) const;
+  IncomingFiles::Place place_for_checkpoint(Manifest manifest, bool keeps_report);
   IncomingFiles::Place place_for_doubtful(const std::string& name, Manifest manifest) const;
   std::optional<Manifest> newest_checkpoint() const;
   std::vector<std::filesystem::path> paths_meant_by(const std::filesystem::path& name) const;
@@ -52,6 +56,7 @@ class Results {
   const uint32_t keep_;
   const NumberRange damaged_;
   const ProgressOf progress_of_;
+  std::optional<Manifest> latest_offered_;
   std::set<std::pair<std::string, std::string>> folders_;  // working and home, of the machines
 };
 

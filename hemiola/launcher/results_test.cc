@@ -99,7 +99,7 @@ class Uploads : public testing::Test {
   const test::TempFolder launcher_, machine_;
   const std::string run_ = launcher_.path("run");
   Welcome welcome_{"0a1b2c3d", run_, "", "mark"};
-  const Results results_{
+  Results results_{
       {}, {.run_folder = run_}, [](const Manifest& m) { return std::array<uint64_t, 4>{m.clock}; }};
   Role role_ = Role::leader;
   const IncomingFiles::Choose choose_ = [this](const Offer& offer) {

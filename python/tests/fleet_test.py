@@ -910,8 +910,8 @@ def test_a_leader_with_a_full_disk_waits_for_space(network, fleet):
 
 
 def begin_upload_of_last_checkpoint(network, fleet):
-    """The leader cannot write it, and its summary arrives first. Returns the agents, and the
-    machine that uploads."""
+    """The leader cannot write it, and its summary arrives first. Returns the agents and their
+    machines."""
     Path("large_state").touch()
     fleet.listen(IMPATIENT)
     agents = [fleet.add(a := network.public("a")), fleet.add(b := network.public("b"))]
@@ -920,13 +920,27 @@ def begin_upload_of_last_checkpoint(network, fleet):
     Path("finish").touch()
     fleet.wait_until(lambda: (fleet.run / "summary.json").exists()
                      and list(fleet.run.glob("checkpoints/.*/*")))
-    return agents, b
+    return agents, (a, b)
 
 
 def test_the_last_checkpoint_may_arrive_after_the_summary(network, fleet):
-    agents, collector = begin_upload_of_last_checkpoint(network, fleet)
+    agents, (_, collector) = begin_upload_of_last_checkpoint(network, fleet)
     collector.limit(megabits=1000)
     fleet.finish(*agents)
+    assert list(fleet.run.glob("checkpoints/*/manifest.json"))
+
+
+def test_the_end_is_repeated_if_the_last_checkpoint_is_lost_with_its_collector(network, fleet):
+    agents, (leader, collector) = begin_upload_of_last_checkpoint(network, fleet)
+    leader.shell("umount runs/.joined/*/checkpoints")
+    # The news that its process has ended is queued behind a part of the upload.
+    wait_until(lambda: not collector.processes("python"))
+    received = lambda: sum(path.stat().st_size for path in fleet.run.glob("checkpoints/.*/*"))
+    goal = received() + 1_500_000
+    collector.limit(megabits=8)
+    fleet.wait_until(lambda: received() > goal)
+    collector.vanish()
+    fleet.finish(agents[0])
     assert list(fleet.run.glob("checkpoints/*/manifest.json"))
 
 

@@ -82,7 +82,7 @@ class Disk {
 
  private:
   // An escape is caught before it can harm this machine.
-  IncomingFiles::Place place_for(const Offer& offer) const {
+  IncomingFiles::Place place_for(const Offer& offer) {
     const auto place = results_.place_for(offer, Role::leader, false);
     for (const StoredFile& file : offer.files) {
       const std::string target = fs::path(place.folder + "/" + file.name).lexically_normal();
@@ -92,9 +92,9 @@ class Disk {
   }
 
   const test::TempFolder root_;
-  const Results results_{{}, {.run_folder = root_.path("run")}, [](const Manifest& m) {
-                           return std::array<uint64_t, 4>{m.clock};
-                         }};
+  Results results_{{}, {.run_folder = root_.path("run")}, [](const Manifest& m) {
+                     return std::array<uint64_t, 4>{m.clock};
+                   }};
   std::optional<IncomingFiles> incoming_{std::in_place,
                                          [this](const Offer& offer) { return place_for(offer); }};
 };
