@@ -106,14 +106,15 @@ void StateMachine::on_notice(const Notice& notice, Outbox& out) {
     owes_ready_ = false;
     if (options_.sabotage == Sabotage::forgets_downloads)
       std::erase_if(fetching_, [](const auto& entry) { return !entry.second.call; });
-    for (auto& [name, fetching] : fetching_) {
-      for (size_t position = 0; position < before.participants(); ++position) {
-        const Member& old = before.participant(position);
-        if (!membership_.has(old.node, old.instance))
-          fetching.download.give_up_on(old.node, old.description() + " has left the job", out);
-      }
-      fetching.download.find_source(out);  // messages that waited for a link have been dropped
+    for (size_t position = 0; position < before.participants(); ++position) {
+      const Member& old = before.participant(position);
+      if (!membership_.has(old.node, old.instance)) give_up_on(old, out);
     }
+    // Messages that waited for a link have been dropped.
+    for (auto& [name, fetching] : fetching_) fetching.download.find_source(out);
+  } else if (std::holds_alternative<JobStarted>(notice)) {
+    // Leaving nodes may exit from now on, and no further membership says so.
+    for (const Member& old : std::exchange(membership_.leaving, {})) give_up_on(old, out);
   } else if (const auto* joining = std::get_if<JoiningThrough>(&notice)) {
     leader_ = joining->leader;
     started_ = joining->started;
@@ -131,6 +132,11 @@ void StateMachine::on_notice(const Notice& notice, Outbox& out) {
              std::holds_alternative<JobOver>(notice)) {
     on_workers_stopping();
   }
+}
+
+void StateMachine::give_up_on(const Member& gone, Outbox& out) {
+  for (auto& [name, fetching] : fetching_)
+    fetching.download.give_up_on(gone.node, gone.description() + " has left the job", out);
 }
 
 void StateMachine::on_workers_stopping() {

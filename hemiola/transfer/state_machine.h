@@ -60,6 +60,7 @@ class StateMachine : public hemiola::StateMachine {
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_request(NodeId from, Request request, Outbox& out);
   void on_notice(const Notice& notice, Outbox& out);
+  void give_up_on(const Member& gone, Outbox& out);
   void on_workers_stopping();
   Fetching* begin_fetch(Fetch& fetch, Outbox& out);
   // Returns whether the download is over.

@@ -31,6 +31,7 @@ struct DiskTrial {
   std::vector<std::string> settings = {"checkpoint.every=0.1 s"};
   std::string scheme = {};
   transfer::Sabotage sabotage = {};
+  std::vector<sim::Fault> faults = {};  // unless they are random
 };
 
 class DiskJob {
@@ -73,6 +74,7 @@ class DiskJob {
     options.deadline = Instant{} + hemiola::seconds(200);
     options.membership_store = true;
     options.create_process = [this](NodeId node) { return start_process(node); };
+    options.faults = trial_.faults;
     if (!trial_.has_faults) return options;
     options.faults = sim::random_faults(trial_.seed, {.nodes = kDiskNodes,
                                                       .horizon = hemiola::seconds(1),
@@ -231,6 +233,21 @@ TEST_F(Disks, A_machine_that_cannot_write_is_named_once_and_costs_no_checkpoint)
     EXPECT_EQ(count_of(job, "on machine 0"), 1);
     EXPECT_EQ(count_of(job, "on machine 1"), 1);
     EXPECT_EQ(job.warnings.size(), 2U);
+  }
+}
+
+TEST_F(Disks, Checkpoints_go_on_after_a_node_has_left_while_one_was_written) {
+  for (const bool has_table : {false, true}) {
+    for (uint32_t at_ms = 100; at_ms < 300; at_ms += 10) {
+      const NodeId leaver{at_ms / 10 % 2};  // the collector, or another
+      const DiskJob job({.has_table = has_table,
+                         .seconds_to_write = 0.08,
+                         .faults = {sim::leave(Instant{} + milliseconds(at_ms), leaver)}});
+      ASSERT_EQ(job.violation + job.failure, "") << at_ms;
+      EXPECT_GE(job.checkpoints.size(), 3U) << at_ms;
+      EXPECT_EQ(std::ranges::max(job.checkpoints), kDiskSteps) << at_ms;
+      EXPECT_LT(job.seconds, 2) << at_ms;
+    }
   }
 }
 
