@@ -174,7 +174,9 @@ void JobPolicy::add_unresolved(const ProcessState& p, Instant ended) {
 // Whether the end of this process is the end of an attempt that has not begun.
 bool JobPolicy::prevents_begin(const ProcessState& p) const {
   // It has waited for node 0 in vain, so the next attempt should begin on another machine.
-  if (options_.needs_node_0 && p.ending() == Ending::unavailable) return true;
+  if (options_.needs_node_0 && p.ending() == Ending::unavailable &&
+      !p.reported(ErrorCode::disk_full))
+    return true;
   const Node& node = nodes_.at(p.node);
   const bool is_needed = options_.needs_node_0 && p.node == 0;
   const bool has_own_setup = p.user_program && !p.host.empty();

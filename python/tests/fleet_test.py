@@ -515,6 +515,21 @@ def test_a_resume_crosses_a_slow_link_once(network, fleet, slow):
     fleet.finish(*agents)
 
 
+def test_a_machine_without_room_for_the_checkpoint_joins_the_resumed_job(network, fleet):
+    Path("large_state").touch()
+    fleet.listen()
+    first = fleet.add(a := network.public("a"))
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher, first) == [STOPPED, STOPPED]
+    (b := network.public("b")).shell("mkdir runs; mount -t tmpfs -o size=2m x runs")
+    fleet.launch(f"--listen={PORT}", "--resume", "--min-nodes=2")
+    agents = [fleet.join(b)]
+    fleet.wait_until(lambda: "No space left" in log_of(fleet.home))
+    agents.append(fleet.join(a))
+    fleet.wait_for_training(a, b)
+    fleet.finish(*agents)
+
+
 def test_a_preempted_machine_waits_a_moment_for_the_launcher_to_take_its_checkpoint(network, fleet):
     fleet.listen()
     first = fleet.add(a := network.public("a"))
