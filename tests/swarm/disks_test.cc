@@ -251,6 +251,12 @@ TEST_F(Disks, Checkpoints_go_on_after_a_node_has_left_while_one_was_written) {
   }
 }
 
+TEST_F(Disks, A_node_whose_disk_hangs_is_removed_after_the_hang_limit) {
+  const DiskJob job(
+      {.seconds_to_write = 1e6, .settings = {"checkpoint.every=0.1 s", "cluster.hang_limit_s=5"}});
+  EXPECT_NE(job.failure.find("its program hung"), std::string::npos) << job.failure;
+}
+
 TEST_F(Disks, If_all_are_full_the_job_trains_to_its_end_and_fails) {
   const DiskJob job({.full = {0, 1, 2, 3}});
   EXPECT_NE(job.failure.find("the disk is full"), std::string::npos) << job.failure;

@@ -44,8 +44,11 @@ bool wait_for_checkpoint(WorkerGeneration& generation) {
     const Instant start = generation.port.now();
     while (generation.is_first_of_node() && checkpoints->stage() <= stage) {
       const Duration share{(generation.port.now() - start).ns / 8};
-      generation.port.sleep(std::clamp(share, microseconds(200), milliseconds(50)));
-      generation.current_log();  // unlike sleep(), a call throws when the generation has ended
+      const Duration pause = std::clamp(share, microseconds(200), milliseconds(50));
+      const Instant due = generation.port.now() + pause;
+      generation.port.sleep(pause);
+      // The generation has ended, which a call throws. Any other call would count as progress.
+      if (generation.port.now() < due) generation.current_log();
     }
     generation.sum({});
   }
