@@ -111,24 +111,28 @@ def periodic_checkpoint(variant):
     if variant == "control":
         del hemiola.torch._safetensors._Download.is_download
     model = nn.Linear(1, 1).to(hemiola.torch.device())
-    counter, costs, resident = Average(model.weight.new_empty(16 << 20)), {}, 0
-    size, folder = counter.value.nbytes, Path("run/checkpoints/ckpt-000001")
-    run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()), state=[counter])
+    # In pieces, because the fake device needs twice a tensor's memory to download it.
+    state = [Average(model.weight.new_empty(1 << 20)) for _ in range(16)]
+    size, folder = sum(piece.value.nbytes for piece in state), Path("run/checkpoints/ckpt-000001")
+    costs, resident = {}, 0
+    run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()), state=state)
+    loaders = [run.loader(range(1), 1, 1, steps=steps) for steps in (3, 10**6)]
     for epoch in run.epochs(2):
         if epoch == 1:
             costs = {"down": (counters.down_pinned + counters.down_pageable) / size,
                      "memory": (kilobytes_of("VmHWM") - resident) * 1024 / size}
-        for step in run.loader(range(1), 1, 1, steps=10**6 if epoch else 3):
+        for step in loaders[epoch]:
             for _ in step:
                 model.bias.sum().backward()
-            counter.value += 1
+            for piece in state:
+                piece.value += 1
             if epoch == 1 and (folder / "manifest.json").exists():
                 break
         counters.down_pinned = counters.down_pageable = 0
         Path("/proc/self/clear_refs").write_text("5")  # resets the peak
         resident = kilobytes_of("VmRSS")
-    [saved] = (tensor for path in folder.glob("*.safetensors")
-               for tensor in load_file(path).values() if tensor.nbytes == size)
+    saved = torch.cat([tensor for path in folder.glob("*.safetensors")
+                       for tensor in load_file(path).values() if tensor.numel() == 1 << 20])
     return costs | {"saved": [saved.min().item(), saved.max().item()]}
 
 
