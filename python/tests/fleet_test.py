@@ -911,12 +911,14 @@ def test_a_program_that_has_never_worked_fails_the_job(network, fleet):
     assert exit_codes(fleet.join(a), fleet.launcher) == [1, 1]
 
 
-def test_a_leader_with_a_full_disk_waits_for_space(network, fleet):
+def test_a_job_whose_disks_are_all_full_waits_for_space(network, fleet):
     a, b = map(network.public, "ab")
-    a.shell("mkdir runs; mount -t tmpfs -o size=32k x runs")  # too small to reserve space
+    for machine in a, b:
+        machine.shell("mkdir runs; mount -t tmpfs -o size=32k x runs")  # too small to reserve space
     fleet.listen()
     agents = [fleet.add(a), fleet.add(b)]
-    a.shell("cat /dev/zero > runs/filler || true")
+    for machine in a, b:
+        machine.shell("cat /dev/zero > runs/filler || true")
     Path("finish").touch()
     fleet.wait_until(lambda: "for disk space" in log_of(a) or "was deleted" in log_of(a))
     a.shell("mount -o remount,size=10m runs")
