@@ -933,7 +933,7 @@ def begin_upload_of_last_checkpoint(network, fleet):
     fleet.listen(IMPATIENT)
     agents = [fleet.add(a := network.public("a")), fleet.add(b := network.public("b"))]
     a.shell("cd runs/.joined/*/; mkdir -p checkpoints; mount -t tmpfs -o ro x checkpoints")
-    b.limit(megabits=1)
+    fleet.home.limit(megabits=3)
     Path("finish").touch()
     fleet.wait_until(lambda: (fleet.run / "summary.json").exists()
                      and list(fleet.run.glob("checkpoints/.*/*")))
@@ -941,8 +941,8 @@ def begin_upload_of_last_checkpoint(network, fleet):
 
 
 def test_the_last_checkpoint_may_arrive_after_the_summary(network, fleet):
-    agents, (_, collector) = begin_upload_of_last_checkpoint(network, fleet)
-    collector.limit(megabits=1000)
+    agents, _ = begin_upload_of_last_checkpoint(network, fleet)
+    fleet.home.limit(megabits=1000)
     fleet.finish(*agents)
     assert list(fleet.run.glob("checkpoints/*/manifest.json"))
 
@@ -954,7 +954,6 @@ def test_the_end_is_repeated_if_the_last_checkpoint_is_lost_with_its_collector(n
     wait_until(lambda: not collector.processes("python"))
     received = lambda: sum(path.stat().st_size for path in fleet.run.glob("checkpoints/.*/*"))
     goal = received() + 1_500_000
-    collector.limit(megabits=8)
     fleet.wait_until(lambda: received() > goal)
     collector.vanish()
     fleet.finish(agents[0])
