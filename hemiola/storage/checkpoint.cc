@@ -178,7 +178,15 @@ void Checkpoints::await_collector(Writing& writing, WorkerPort& port) {
   const auto is_lost = error_of([&] {
     listing = transfer::fetch(port, share_of(plan, plan.collector), transfer::Fetch::Into::listing);
   });
-  if (is_lost) return;  // it may still publish the files, if it shares this disk
+  if (is_lost) {  // the files stay, because it may still publish them if it shares this disk
+    if (plan.rank == (plan.collector == 0 ? 1 : 0)) {
+      log_(Level::warning, fmt::format("the checkpoint of epoch {} will be written again: {}",
+                                       writing.manifest.epoch(), is_lost->what()));
+    }
+    const std::lock_guard lock(mutex_);
+    state_.needs_other_collector = state_.has_untried_collector = true;
+    return;
+  }
   const Report report = Report::from(listing);
   if (!report.error.empty()) remove_checkpoint(writing.path, store_);
   if (std::ranges::count(report.copied, plan.rank) > 0) {

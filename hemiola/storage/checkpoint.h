@@ -6,8 +6,8 @@
 //      manifest, which completes the checkpoint. Only then does it remove older checkpoints.
 //   3. All nodes fetch the collector's report, and delete the files that it has copied.
 //
-// If a disk fails or a node leaves, the checkpoint is lost, and training continues. The collector
-// warns of that, unless it is the one that has left.
+// If a disk fails or a node leaves, the checkpoint is lost, and training continues with a warning.
+// If that was the collector, the next checkpoint is due at once.
 #pragma once
 
 #include <atomic>

@@ -251,6 +251,16 @@ TEST_F(Disks, Checkpoints_go_on_after_a_node_has_left_while_one_was_written) {
   }
 }
 
+TEST_F(Disks, A_checkpoint_whose_collector_is_lost_is_due_again_at_once) {
+  const DiskJob job({.full = {0},  // so that the leader, whose clock decides, survives
+                     .seconds_to_write = 0.05,
+                     .settings = {"checkpoint.every=0.2 s"},
+                     .faults = {sim::kill(Instant{} + milliseconds(420), NodeId{1})}});
+  ASSERT_EQ(job.violation + job.failure, "");
+  EXPECT_LT(job.checkpoints.at(0), 30);
+  EXPECT_EQ(count_of(job, "will be written again"), 1);
+}
+
 TEST_F(Disks, A_node_whose_disk_hangs_is_removed_after_the_hang_limit) {
   const DiskJob job(
       {.seconds_to_write = 1e6, .settings = {"checkpoint.every=0.1 s", "cluster.hang_limit_s=5"}});
