@@ -55,7 +55,8 @@ void ModelSaver::fence() {
   }
 }
 
-void ModelSaver::remove_drafts() const {
+void ModelSaver::remove_drafts() {
+  has_drafts_ = false;
   std::error_code ignored;
   fs::remove_all(drafts(), ignored);
   if (rank_ > 0) ::rmdir(folder_.c_str());  // if it is empty, because the disk is another one
@@ -73,6 +74,7 @@ void ModelSaver::write(const std::vector<ShardContent>& shards, uint32_t epoch, 
     };
     if (known_) model.parts.push_back({.name = std::string(kKnownFile), .feed = feed_known});
   }
+  has_drafts_ = true;
   if (!model.parts.empty()) make_folders(drafts(), store_);
   written_ = write_parts(model, drafts(), store_);
   if (rank_ > 0) transfer::hold(port, kShardsOfModel, written_);

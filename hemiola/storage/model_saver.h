@@ -26,6 +26,9 @@ class ModelSaver {
   // `seed` is the same on all nodes, and differs between generations and runs.
   ModelSaver(std::string folder, Manifest base_manifest, JobData data, uint64_t seed, uint32_t rank,
              KnownText known = {}, const FileStore& store = disk());
+  ~ModelSaver() {
+    if (has_drafts_) remove_drafts();  // the generation has ended during a save
+  }
 
   // Returns the `epoch` of the model in the folder, or 0 if there is none.
   uint32_t epoch_in_folder() const;
@@ -38,7 +41,7 @@ class ModelSaver {
   // Returns the size of all files but the manifest. REQUIRES: write() has succeeded on all nodes.
   uint64_t publish(const std::vector<Member>& members, WorkerPort& port);
   // On all nodes, when the leader has published or given up.
-  void remove_drafts() const;
+  void remove_drafts();
 
   const std::string& folder() const { return folder_; }
 
@@ -53,7 +56,7 @@ class ModelSaver {
   const KnownText known_;
   const FileStore& store_;
   Manifest manifest_;  // without shards; it keeps the texts, which are written only once
-  bool has_published_ = false;
+  bool has_published_ = false, has_drafts_ = false;
   Snapshot written_;    // its id changes with each write()
   std::string fenced_;  // the manifest that fence() saw; publish() fails if it has changed
 };

@@ -117,6 +117,16 @@ TEST(ModelSaver, A_leader_that_was_frozen_while_saving_does_not_damage_a_newer_m
   }
 }
 
+TEST(ModelSaver, An_interrupted_save_leaves_no_drafts) {
+  const test::TempFolder folder;
+  const auto tables = example_model();
+  test::TransferNodes(1).run([&](auto, WorkerPort& port) {
+    ModelSaver saver(folder.path("model"), example_manifest(), test_data(tables), 1, /*rank=*/1);
+    saver.write(shards_of(*test_tables(tables, 1, 2)), 0, port);
+  });
+  EXPECT_TRUE(files_in(folder.path("")).empty());
+}
+
 // A node has lost its file, or offers one that is not its own.
 TEST(ModelSaver, Without_the_right_shards_of_all_nodes_the_old_model_stays_as_it_was) {
   for (const char* forged : {"", "report.html", "manifest.json", "words.0.safetensors"}) {
