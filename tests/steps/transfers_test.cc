@@ -71,6 +71,30 @@ double seconds_of_resume(transfer::Sabotage sabotage) {
   return (nodes.world.now() - Instant{}).seconds();
 }
 
+TEST(Transfers, A_founder_that_cannot_send_the_checkpoint_is_not_taken_for_lost) {
+  for (const bool sees_manifest : {false, true}) {
+    const TempFolder folder;
+    Manifest manifest;
+    manifest.program_file.name = "state.bin";
+    const std::string path =
+        write_checkpoint_alone(folder.path("checkpoints"), manifest,
+                               {.parts = {Part::in_memory("state.bin", {Bytes::copy_of("x")})}});
+    Flags flags;
+    flags.resume.path = path;
+    flags.resume.manifest_hash = hash_of_manifest_in(path);
+    std::remove((path + (sees_manifest ? "/state.bin" : "/manifest.json")).c_str());
+    TransferNodes nodes(2);
+    nodes.machines[0]->hold(runtime::kResumedSnapshot, runtime::snapshot_to_resume(flags));
+    flags.resume.path = "on another machine";
+    EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+      if (rank == 0) return;
+      const std::string why =
+          runtime::fetch_run({}, flags, {}, port, folder.path("copies")).refusal;
+      EXPECT_NE(why.find(sees_manifest ? "state.bin" : "does not see"), why.npos) << why;
+    }));
+  }
+}
+
 TEST(Transfers, The_loss_of_a_bystander_does_not_restart_a_join) {
   const auto lose_bystander = [](UnequalFleet& fleet) { fleet.lose(2); };
   const double undisturbed = seconds_of_join({});

@@ -324,8 +324,12 @@ void RealNode::locate_run() {
       knows_others ? cluster_->wait_for_store(ended_.get_token()).members : std::vector<Member>(),
       driver_->background_port());
   const ResumeFlags& resume = located_run_->flags.resume;
-  if (resume && !sees_checkpoint(resume) && !has_job_begun())
+  if (!resume || sees_checkpoint(resume) || has_job_begun()) return;
+  if (located_run_->refusal.empty())
     throw Error("node 0 was lost before it had sent the checkpoint", ErrorCode::state_lost);
+  throw Error(
+      fmt::format("node 0 cannot send the checkpoint ({}); it must run on the machine that has {}",
+                  located_run_->refusal, resume.path));
 }
 
 // A node that is not ready by then can only join the running job.

@@ -28,9 +28,13 @@ RemoteRun fetch_run(const EngineConfig& config, const Flags& flags, std::vector<
   RemoteRun run{flags};
   transfer::Wanted wanted{kResumedSnapshot, 0, {transfer::kCurrentLeader}};
   Snapshot listing;
-  if (error_of([&] { listing = transfer::fetch(port, wanted, transfer::Fetch::Into::listing); }))
-    return run;
+  const auto answers = [&](const transfer::Wanted& asked) {
+    return !error_of(
+        [&] { listing = transfer::fetch(port, asked, transfer::Fetch::Into::listing); });
+  };
+  if (!answers(wanted)) return run;
   adopt_checkpoint(config, listing.note, run.flags);
+  if (listing.parts.empty()) run.refusal = "it does not see it";
   if (listing.parts.empty() || sees_checkpoint(run.flags.resume)) return run;
   make_folders(downloads, disk());
   run.downloads = std::make_unique<PrivateFolder>(downloads);
@@ -40,6 +44,7 @@ RemoteRun fetch_run(const EngineConfig& config, const Flags& flags, std::vector<
   const auto error = error_of([&] { fetch_files(port, wanted, listing, folder, disk()); });
   if (error && error->code() != ErrorCode::unavailable) throw *error;
   if (!error) run.flags.resume.path = folder;
+  if (error && answers({kResumedSnapshot, listing.id, {NodeId{0}}})) run.refusal = error->what();
   return run;
 }
 

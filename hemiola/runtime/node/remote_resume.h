@@ -20,6 +20,7 @@ struct RemoteRun {
   // The path of a downloaded checkpoint is that of the local copy.
   Flags flags;
   std::unique_ptr<PrivateFolder> downloads = nullptr;
+  std::string refusal = {};  // why the founder, if it is not lost, has sent no checkpoint
 };
 // Asks the founder for its run, and fetches the checkpoint unless this node sees it, if possible
 // from a nearer one of the nodes that have `started`. Without a founder, `flags` stay unchanged.
