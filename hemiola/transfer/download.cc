@@ -6,6 +6,8 @@ namespace hemiola::transfer {
 namespace {
 
 constexpr size_t kLeastChunksInFlight = 8, kMostChunksInFlight = 256;
+// For one chunk, which takes that long at 70 kbit/s. The relay's disk may hang.
+constexpr Duration kLongestWaitForRelay = seconds(30);
 
 }  // namespace
 
@@ -24,6 +26,12 @@ Download::Download(NodeId self, uint64_t number, const Fetch& fetch, size_t chun
 
 bool Download::is_complete() const {
   return listing_ && (into_ == Fetch::Into::listing || received_ >= size_);
+}
+
+std::optional<Instant> Download::deadline() const {
+  if (!source_ || asked_ == received_ || std::ranges::count(wanted.holders, *source_) > 0)
+    return std::nullopt;
+  return waits_since_ + kLongestWaitForRelay;
 }
 
 bool Download::can_continue(const Fetch& fetch) const {
@@ -89,6 +97,7 @@ void Download::begin(Snapshot listing) {
 void Download::on_range(NodeId from, uint64_t offset, const Bytes& bytes, Instant now) {
   if (source_ != from || offset != received_ || bytes.size() > asked_ - received_) return;
   received_ += bytes.size();
+  waits_since_ = now;
   window_.on_delivered(received_, now);
   if (into_ == Fetch::Into::chunks) return chunks_.push_back(bytes);
   std::ranges::copy(bytes.span(), memory_.get() + offset);
@@ -96,6 +105,7 @@ void Download::on_range(NodeId from, uint64_t offset, const Bytes& bytes, Instan
 }
 
 void Download::ask_for_ranges(Instant now, Outbox& out) {
+  if (asked_ == received_) waits_since_ = now;
   while (source_ && !is_complete() && asked_ < size_ &&
          asked_ + chunk_bytes_ <= taken_ + window_.bytes()) {
     const auto size = static_cast<uint32_t>(std::min<uint64_t>(chunk_bytes_, size_ - asked_));
@@ -122,6 +132,10 @@ void Download::give_up_on(NodeId node, std::string why, Outbox& out) {
   if (std::erase(wanted.holders, node) > 0) failure_ = std::move(why);
   std::erase_if(wanted.relays, [&](const Member& relay) { return relay.node == node; });
   on_link_lost(node, out);
+}
+
+void Download::give_up_on_stalled_relay(Instant now, Outbox& out) {
+  if (const auto due = deadline(); due && now >= *due) give_up_on(*source_, {}, out);
 }
 
 }  // namespace hemiola::transfer

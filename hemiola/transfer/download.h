@@ -3,8 +3,8 @@
 //   1. It asks all holders for the listing, and the first to answer becomes its *source*.
 //   2. If there are relays, they race against that holder once more, with padded listings. So a
 //      snapshot crosses a slow link once, however many nodes behind it want it.
-//   3. It asks its source for a window of ranges at a time. When the source is lost or refuses, a
-//      new race begins, and the winner continues at the same offset.
+//   3. It asks its source for a window of ranges at a time. When the source is lost or refuses, or
+//      is a relay that has stalled, a new race begins, and the winner continues at the same offset.
 //
 // Sources form no cycle: a relay answers only once it is ahead, unless it has the lower id and the
 // download has no bytes yet.
@@ -30,6 +30,8 @@ class Download {
   bool is_complete() const;
   bool has_failed() const { return !source_ && wanted.holders.empty() && !is_complete(); }
   const std::string& failure() const { return failure_; }
+  // When the source counts as stalled, if it is a relay that owes ranges.
+  std::optional<Instant> deadline() const;
   bool can_continue(const Fetch& fetch) const;
   std::vector<Bytes> take_chunks();
 
@@ -38,6 +40,7 @@ class Download {
   void on_link_up(NodeId peer, Outbox& out);
   void on_link_lost(NodeId peer, Outbox& out);
   void give_up_on(NodeId node, std::string why, Outbox& out);
+  void give_up_on_stalled_relay(Instant now, Outbox& out);
   // Asks all candidates, unless there is a source.
   void find_source(Outbox& out) const;
   void ask_for_ranges(Instant now, Outbox& out);
@@ -58,6 +61,7 @@ class Download {
   std::optional<NodeId> source_;
   std::string failure_ = "no other node has it";
   Window window_;
+  Instant waits_since_;                           // for the next range
   uint64_t size_ = 0, taken_, received_, asked_;  // taken_ <= received_ <= asked_
   std::shared_ptr<std::byte[]> memory_;
   std::vector<Bytes> chunks_;  // from taken_ to received_

@@ -63,6 +63,7 @@ void StateMachine::on(Event& event, Instant now, Outbox& out) {
     std::erase_if(waiting_, [&](const Waiting& waiting) { return waiting.from == lost->peer; });
     for (auto& [name, fetching] : fetching_) fetching.download.on_link_lost(lost->peer, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
+    wakes_at_ = now;  // a new generation cancels the timer
     on_notice(*notice, out);
   }
   for (auto at = fetching_.begin(); at != fetching_.end();)
@@ -183,6 +184,7 @@ StateMachine::Fetching* StateMachine::begin_fetch(Fetch& fetch, Outbox& out) {
 bool StateMachine::advance(const std::string& name, Fetching& fetching, Instant now, Outbox& out) {
   auto& [download, call] = fetching;
   review_holders(download, out);
+  download.give_up_on_stalled_relay(now, out);
   const std::optional<Snapshot>& listing = download.listing();
   if (listing && download.into() == Fetch::Into::memory) {
     if (!held_.contains(name) || held_.at(name).snapshot->id != listing->id)
@@ -197,6 +199,8 @@ bool StateMachine::advance(const std::string& name, Fetching& fetching, Instant 
   const bool streams = download.into() == Fetch::Into::chunks;
   if (call && streams) call->chunks = download.take_chunks();
   download.ask_for_ranges(now, out);
+  if (const auto deadline = download.deadline(); deadline && wakes_at_ <= now)
+    out.wake_at(StateMachineId::transfer, wakes_at_ = *deadline, 0);
   if (!call) return download.is_complete() && !streams;
   if (download.is_complete() && !streams) call->snapshot = *listing;
   if (download.is_complete() || !call->chunks.empty()) out.complete(*std::exchange(call, nullptr));

@@ -83,6 +83,7 @@ class StateMachine : public hemiola::StateMachine {
   bool is_reading_ = false;       // from files, in the background
 
   std::map<std::string, Fetching> fetching_;
+  Instant wakes_at_;
   std::string needed_;
   bool owes_ready_ = false;
 

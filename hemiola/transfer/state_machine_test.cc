@@ -34,6 +34,10 @@ std::string content_of(const Snapshot& snapshot) {
   return as_text(all);
 }
 
+Snapshot large_snapshot(uint64_t id) {
+  return {id, "", {Part::in_memory("part", {Bytes::copy_of(std::string(100'000, 'x'))})}};
+}
+
 // Node 0 holds the snapshot, and node 1 another of the same name. Returns whether all others got
 // the right one.
 bool all_fetch(uint64_t seed, Sabotage sabotage, uint64_t& messages_lost) {
@@ -128,6 +132,27 @@ TEST(Transfer, A_listing_whose_part_leads_out_of_its_folder_does_not_decode) {
   for (const char* name : {"", "..", "../part", "/part", "deep/part", ".hidden"})
     EXPECT_FALSE(try_decode<Answer>(encode(Answer{1, Snapshot{1, "", {{name}}}}))) << name;
   EXPECT_TRUE(try_decode<Answer>(encode(Answer{1, Snapshot{1, "", {{"part"}}}})));
+}
+
+TEST(Transfer, A_relay_is_abandoned_if_it_hangs_but_not_if_it_is_slow) {
+  for (const bool hangs : {false, true}) {
+    sim::WorldOptions options;
+    options.faults = {sim::clog({}, NodeId{0}, NodeId{2}, seconds(1), milliseconds(100))};
+    if (!hangs)
+      options.faults.push_back(sim::clog(Instant{} + milliseconds(150), NodeId{1}, NodeId{2},
+                                         seconds(100), seconds(10)));
+    options.network.latency = milliseconds(10);
+    TransferNodes nodes(3, options, {.chunk_bytes = 1000});
+    const Snapshot original = large_snapshot(1);
+    nodes.machines[0]->hold("it", original);
+    nodes.machines[1]->hold("it", original, /*is_complete=*/!hangs);
+    EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+      if (rank < 2) return;
+      const Wanted wanted{"it", 1, {NodeId{0}}, nodes.membership.members};
+      EXPECT_TRUE(content_of(fetch(port, wanted, Fetch::Into::memory)) == content_of(original));
+    }));
+    EXPECT_EQ(nodes.world.counters(NodeId{0}).bytes_sent > original.size() / 10, hangs);
+  }
 }
 
 TEST(Snapshot, Detaching_copies_only_what_is_borrowed) {
