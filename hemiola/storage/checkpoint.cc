@@ -95,7 +95,7 @@ void Checkpoints::begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort
     if (stage_ == Stage::writing_parts) write_own_parts(*writing, own_port);
     is_collector ? complete(*writing, own_port) : await_collector(*writing, own_port);
   };
-  transfer::StartInBackground start(work, kShare);
+  transfer::StartInBackground start(work, writing->plan.members.size() > 1 ? kShare : "");
   port.call(start);
 }
 
@@ -143,7 +143,9 @@ void Checkpoints::complete(Writing& writing, WorkerPort& port) {
                      report.error));
   }
   record(plan, report);
-  transfer::hold(port, kShare, {writing.parts.id, encode_as_text(report)});
+  // When the leader writes alone, another node may still want the previous report.
+  if (plan.members.size() > 1)
+    transfer::hold(port, kShare, {writing.parts.id, encode_as_text(report)});
 }
 
 void Checkpoints::collect(Writing& writing, uint32_t rank, WorkerPort& port) {

@@ -187,6 +187,25 @@ TEST(Checkpoint, The_number_of_an_abandoned_checkpoint_is_not_reused) {
   EXPECT_EQ(newest(folder.path("c"))->manifest.sequence, 2U);
 }
 
+TEST(Checkpoint, A_late_node_gets_its_report_although_the_leader_has_since_written_one_alone) {
+  const TempFolder folder;
+  CheckpointedJob job(folder.path("c"), 2);
+  test::TransferNodes nodes(2);
+  const std::vector<Member>& members = nodes.membership.members;
+  nodes.run([&](uint32_t rank, WorkerPort& port) {
+    const auto write = [&](Checkpoints::Plan plan) {
+      Manifest manifest;
+      manifest.progress_log = ProgressLog();
+      job.checkpoints[rank]->begin(std::move(plan), manifest, {}, port);
+      port.sleep(seconds(1));
+    };
+    if (rank == 1) port.sleep(seconds(3));
+    write({.number = 1, .generation = Generation{1}, .members = members, .rank = rank});
+    if (rank == 0) write({.number = 2, .members = {members[0]}});
+    EXPECT_FALSE(job.checkpoints[rank]->is_busy());
+  });
+}
+
 TEST(Checkpoint, A_node_that_cannot_write_its_rows_is_named_and_the_previous_checkpoint_stays) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 3, disk(), {.keep = 1}, /*separate_disks=*/true);

@@ -62,7 +62,8 @@ struct Fetch : TransferCall {
   std::vector<Bytes> chunks;  // out
 };
 
-// Returns at once. REQUIRES: the work holds a snapshot with the name `promises` before it ends.
+// Returns at once. REQUIRES: the work holds the snapshot that it `promises`, if any, before it
+// ends.
 struct StartInBackground : TransferCall {
   StartInBackground(BackgroundWork its_work, std::string name)
       : TransferCall(Op::start_in_background),

@@ -90,7 +90,7 @@ void StateMachine::on_call(TransferCall& call, Outbox& out) {
     if (order.snapshot) hold(order.name, std::move(*order.snapshot), !order.is_being_fetched);
   } else if (call.op == Op::start_in_background) {
     auto& start = static_cast<StartInBackground&>(call);
-    promised_.insert(start.promises);
+    if (!start.promises.empty()) promised_.insert(start.promises);
     out.background.push_back(std::exchange(start.work, nullptr));
   } else {
     auto& send = static_cast<Send&>(call);
