@@ -65,7 +65,7 @@ void Download::ask_for_listing(NodeId node, Outbox& out) const {
                           .name = wanted.name,
                           .id = wanted.id,
                           .offset = bytes_required_of(node),
-                          .waits_before = is_holder ? wanted.waits_before : UINT32_MAX,
+                          .waits_before = is_holder ? wanted.waits_before : kWaitsForEver,
                           .is_race = has_race()}));
 }
 

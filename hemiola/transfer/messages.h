@@ -6,6 +6,9 @@
 
 namespace hemiola::transfer {
 
+// As Request::waits_before, it addresses a relay.
+inline constexpr uint32_t kWaitsForEver = UINT32_MAX;
+
 // Kind::ask_snapshot. With a `size` it asks for that range of the concatenated parts, and otherwise
 // for the listing.
 struct Request {

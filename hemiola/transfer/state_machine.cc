@@ -293,6 +293,9 @@ void StateMachine::answer_requests(Outbox& out) {
   std::erase_if(waiting_, [&](const Waiting& waiting) {
     const auto& [from, request] = waiting;
     const Held* held = find(request.name, request.id);
+    // A part makes no holder, or two nodes whose source is lost would wait for each other.
+    const bool asks_holder = request.size == 0 && request.waits_before != kWaitsForEver;
+    if (held && asks_holder && held->available < held->size) held = nullptr;
     const bool may_come =
         promised_.contains(request.name) || membership_.generation.value < request.waits_before;
     if (!held && may_come) return false;

@@ -155,6 +155,15 @@ TEST(Transfer, A_relay_is_abandoned_if_it_hangs_but_not_if_it_is_slow) {
   }
 }
 
+TEST(Transfer, Two_nodes_with_only_a_part_of_a_snapshot_do_not_wait_for_each_other) {
+  TransferNodes nodes(2);
+  for (StateMachine* machine : nodes.machines)
+    machine->hold("it", large_snapshot(1), /*is_complete=*/false);
+  EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+    EXPECT_THROW(fetch(port, {"it", 0, {NodeId{1 - rank}}}, Fetch::Into::memory), Error);
+  }));
+}
+
 TEST(Snapshot, Detaching_copies_only_what_is_borrowed) {
   std::string borrowed = "borrowed", rows = "rows";
   const auto owned = std::make_shared<std::string>("owned");
