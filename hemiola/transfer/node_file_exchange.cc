@@ -62,6 +62,7 @@ void NodeFileExchange::download(const std::string& name, const Sink& append) {
   uint64_t offset = 0;
   for (size_t failures = 0; failures < kAttemptsPerPeer * peers_.size();) {
     const uint64_t before = offset;
+    if (offset == 0) wanted.id = 0;
     wanted.holders = {peers_[next_peer_]};
     try {
       const Snapshot listing = transfer::fetch(*port_, wanted, transfer::Fetch::Into::listing);
@@ -69,8 +70,6 @@ void NodeFileExchange::download(const std::string& name, const Sink& append) {
         port_->sleep(kNotReadyPoll);
         continue;
       }
-      if (offset > 0 && listing.id != wanted.id)
-        throw Error("its size has changed during the transfer", ErrorCode::unavailable);
       wanted.id = listing.id;
       return transfer::fetch_bytes(*port_, wanted, offset, listing.size(), append);
     } catch (const Error& error) {

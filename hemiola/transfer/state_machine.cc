@@ -272,8 +272,14 @@ void StateMachine::on_request(NodeId from, Request request, Outbox& out) {
     return out.background.push_back([locator = locator_, from, request](WorkerPort& port) {
       Answer answer{request.download};
       try {
-        Hold hold(request.name, answer.listing = locator(request.name));
-        port.call(hold);
+        const Snapshot found = locator(request.name);
+        if (!found.parts.empty()) {
+          if (request.id != 0 && request.id != found.id)
+            throw Error("it has changed during the transfer");
+          Hold hold(request.name, found);
+          port.call(hold);
+        }
+        answer.listing = found;
       } catch (const Error& error) {
         answer.refusal = error.what();
       }

@@ -36,7 +36,7 @@ class StateMachine : public hemiola::StateMachine {
   // These three belong to the event loop, or precede its start.
   void hold(const std::string& name, Snapshot snapshot, bool is_complete = true);
   // `locate` is called in the background for each listing whose name has this prefix. An Error
-  // refuses it.
+  // refuses it, and a snapshot without parts means "not yet".
   using Locator = std::function<Snapshot(const std::string& name)>;
   void locate(std::string prefix, Locator locate);
   // StateReady waits until this node has that snapshot from a member, or none of them has it.

@@ -164,6 +164,37 @@ TEST(Transfer, Two_nodes_with_only_a_part_of_a_snapshot_do_not_wait_for_each_oth
   }));
 }
 
+TEST(Transfer, A_located_file_that_changes_while_the_link_is_down_is_not_continued) {
+  const Instant change = Instant{} + milliseconds(20);
+  TransferNodes nodes(2,
+                      {.faults = {sim::drop_link(change, NodeId{0}, NodeId{1}, milliseconds(1))}},
+                      {.chunk_bytes = 1000});
+  nodes.machines[0]->locate(
+      "it", [&](auto&) { return large_snapshot(nodes.world.now() < change ? 1 : 2); });
+  EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+    if (rank == 0) return;
+    uint64_t offset = 0;
+    const auto store = [&](auto) { port.sleep(milliseconds(1)); };
+    EXPECT_THROW(fetch_bytes(port, {"it", 1, {NodeId{0}}}, offset, 100'000, store), Error);
+    EXPECT_GT(offset, 0U);
+  }));
+}
+
+TEST(Transfer, A_peer_that_polls_for_a_file_does_not_disturb_its_download) {
+  const Snapshot original = large_snapshot(1);
+  TransferNodes nodes(3, {}, {.chunk_bytes = 1000});
+  nodes.machines[0]->hold("it", original);
+  nodes.machines[1]->locate("it", [](auto&) { return Snapshot(); });
+  uint64_t offset = 0;
+  EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+    const auto store = [&](auto) { port.sleep(milliseconds(1)); };
+    if (rank == 1) fetch_bytes(port, {"it", 1, {NodeId{0}}}, offset, original.size(), store);
+    while (rank == 2 && offset < original.size())
+      fetch(port, {"it", 0, {NodeId{1}}}, Fetch::Into::listing);
+  }));
+  EXPECT_LT(nodes.world.counters(NodeId{0}).bytes_sent, original.size() * 6 / 5);
+}
+
 TEST(Snapshot, Detaching_copies_only_what_is_borrowed) {
   std::string borrowed = "borrowed", rows = "rows";
   const auto owned = std::make_shared<std::string>("owned");
