@@ -73,7 +73,11 @@ void Download::on_answer(NodeId from, Answer answer, Outbox& out) {
   if (!answer.listing) return give_up_on(from, std::move(answer.refusal), out);
   if (source_) return;
   const bool is_first = !listing_;
-  if (is_first || listing_->id != answer.listing->id) begin(std::move(*answer.listing));
+  try {
+    if (is_first || listing_->id != answer.listing->id) begin(std::move(*answer.listing));
+  } catch (const std::bad_alloc&) {
+    return give_up_on(from, "this node lacks the memory for `" + wanted.name + "`", out);
+  }
   if (has_race() && is_first) return find_source(out);
   const bool is_of_this_race = !answer.padding.empty() && answer.offset == bytes_required_of(from);
   if (has_race() && !is_of_this_race) return;
@@ -82,11 +86,11 @@ void Download::on_answer(NodeId from, Answer answer, Outbox& out) {
 }
 
 void Download::begin(Snapshot listing) {
+  if (into_ == Fetch::Into::memory) memory_ = allocate_for_snapshot(listing.size());
   listing_ = std::move(listing);
   size_ = listing_->size();
   if (into_ != Fetch::Into::memory) return;
   taken_ = received_ = 0;
-  memory_ = allocate_for_snapshot(size_);
   uint64_t offset = 0;
   for (Part& part : listing_->parts) {
     part.pieces = {Bytes(memory_, offset, part.size)};

@@ -47,7 +47,16 @@ Part Part::in_memory(std::string name, std::vector<Bytes> pieces) {
 
 bool Part::is_valid() const {
   return !name.empty() && name[0] != '.' &&
-         name.find_first_of(std::string_view("/\0", 2)) == name.npos && size < uint64_t{1} << 48;
+         name.find_first_of(std::string_view("/\0", 2)) == name.npos;
+}
+
+bool Snapshot::is_valid() const {
+  uint64_t room = uint64_t{1} << 48;
+  for (const Part& part : parts) {
+    if (part.size >= room) return false;
+    room -= part.size;
+  }
+  return true;
 }
 
 uint64_t Snapshot::size() const {

@@ -48,6 +48,7 @@ struct Snapshot {
   void detach();
 
   auto fields() { return std::tie(id, note, parts); }
+  bool is_valid() const;  // size() does not overflow
 };
 
 // Uninitialised memory that goes back to the system when it is freed, unlike that of MutableBytes.

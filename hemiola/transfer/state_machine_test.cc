@@ -195,6 +195,20 @@ TEST(Transfer, A_peer_that_polls_for_a_file_does_not_disturb_its_download) {
   EXPECT_LT(nodes.world.counters(NodeId{0}).bytes_sent, original.size() * 6 / 5);
 }
 
+TEST(Transfer, A_listing_whose_sizes_add_up_to_too_much_does_not_decode) {
+  const Snapshot wraps{1, "", std::vector<Part>(1 << 17, {"part", uint64_t{1} << 47})};
+  EXPECT_FALSE(try_decode<Answer>(encode(Answer{1, wraps})));
+}
+
+TEST(Transfer, A_snapshot_that_fits_no_memory_is_refused) {
+  TransferNodes nodes(2);
+  nodes.machines[0]->hold("it", {1, "", {{"part", uint64_t{1} << 47}}});
+  EXPECT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+    if (rank == 0) return;
+    EXPECT_THROW(fetch(port, {"it", 1, {NodeId{0}}}, Fetch::Into::memory), Error);
+  }));
+}
+
 TEST(Snapshot, Detaching_copies_only_what_is_borrowed) {
   std::string borrowed = "borrowed", rows = "rows";
   const auto owned = std::make_shared<std::string>("owned");

@@ -9,6 +9,7 @@
 
 #include "hemiola/cluster/messages.h"
 #include "hemiola/core/finite.h"
+#include "hemiola/steps/messages.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/frames.h"
 #include "hemiola/table/node_table.h"
@@ -41,11 +42,9 @@ void snapshot_message(const Bytes& body) {
   handle(CallPosted{&fetch});
   const uint64_t download = try_decode<transfer::Request>(out.sends.at(0).body)->download;
   const Bytes answer = Bytes::copy_of(encode_as_text(download) + as_text(body));
-  const auto decoded = try_decode<transfer::Answer>(answer);
-  const bool fits_memory = !decoded || !decoded->listing || decoded->listing->size() < 1 << 20;
   receive(Kind::ask_snapshot, body);
   receive(Kind::snapshot_range, answer);
-  if (fits_memory) receive(Kind::snapshot_listing, answer);
+  receive(Kind::snapshot_listing, answer);
   receive(Kind::snapshot_listing, encode(transfer::Answer{download, Snapshot{2, "", {{"p", 20}}}}));
   receive(Kind::snapshot_range, answer);
   receive(Kind::ask_snapshot, body);
@@ -220,6 +219,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       round_trip<GiveBlock>,
       round_trip<ReducePart>,
       round_trip<ReduceSum>,
+      [](const Bytes& body) { try_decode<steps::StepStatus>(body); },  // RowStatus has padding
+      round_trip<steps::Proceed>,
+      round_trip<steps::ReplayTime>,
       round_trip<transfer::Request>,
       round_trip<transfer::Answer>,
       snapshot_message,
