@@ -265,6 +265,7 @@ TEST_F(Disks, A_node_whose_disk_hangs_is_removed_after_the_hang_limit) {
   const DiskJob job(
       {.seconds_to_write = 1e6, .settings = {"checkpoint.every=0.1 s", "cluster.hang_limit_s=5"}});
   EXPECT_NE(job.failure.find("its program hung"), std::string::npos) << job.failure;
+  EXPECT_EQ(count_of(job, "on machine 0 is still writing"), 1);
 }
 
 TEST_F(Disks, If_all_are_full_the_job_trains_to_its_end_and_fails) {

@@ -30,16 +30,16 @@ bool replicas_are_equal(WorkerGeneration& generation, const ReplicaSet& replicas
 }
 
 // The collector is the most senior node of those whose machine has not failed to write for longest.
-// Nothing is returned while a node is busy with the previous checkpoint.
-std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation) {
+// Nothing is returned while nodes are busy with the previous checkpoint; the `slowest` is then set.
+std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation, uint32_t& slowest) {
   const Checkpoints& checkpoints = *generation.node.checkpoints;
   const std::vector<Member>& members = generation.node.members;
   const uint32_t self = generation.place().self.value;
-  enum : size_t { kIsBusy, kNumber, kLastFailure, kValuesPerNode };
+  enum : size_t { kStage, kNumber, kLastFailure, kValuesPerNode };
   std::vector<double> values(members.size() * kValuesPerNode);
   const auto of = [&](uint32_t rank) { return std::span(values).subspan(rank * kValuesPerNode); };
   if (generation.is_first_of_node()) {
-    of(self)[kIsBusy] = checkpoints.is_busy();
+    of(self)[kStage] = static_cast<double>(checkpoints.stage());
     of(self)[kNumber] = checkpoints.next_number();
     of(self)[kLastFailure] = checkpoints.state().last_failure;
   }
@@ -51,10 +51,11 @@ std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation) {
     return last_failures[members[rank].domain.machine];
   };
   for (uint32_t rank = 0; rank < members.size(); ++rank) {
-    if (of(rank)[kIsBusy] > 0) return std::nullopt;
+    if (of(rank)[kStage] < of(slowest)[kStage]) slowest = rank;
     plan.number = std::max(plan.number, static_cast<uint32_t>(of(rank)[kNumber]));
     last_failure(rank) = std::max(last_failure(rank), of(rank)[kLastFailure]);
   }
+  if (of(slowest)[kStage] < static_cast<double>(Checkpoints::Stage::idle)) return std::nullopt;
   for (uint32_t rank = 0; rank < members.size(); ++rank) {
     if (last_failure(rank) < last_failure(plan.collector)) plan.collector = rank;
   }
@@ -187,7 +188,8 @@ void CheckpointWriter::write(WorkerGeneration& generation, Occasion occasion) {
   const Duration idle = generation.idle;
   const double now = elapsed(generation);
   generation.defer_rebalancing();
-  const auto plan = agree_on_plan(generation);
+  uint32_t slowest = 0;
+  const auto plan = agree_on_plan(generation, slowest);
   auto rows = plan ? parts_of_rows(generation) : std::nullopt;
   if (rows && generation.is_first_of_node())
     begin(generation, *plan, std::move(*rows), now, occasion);
@@ -199,8 +201,8 @@ void CheckpointWriter::write(WorkerGeneration& generation, Occasion occasion) {
   if (!plan) {
     generation.node.log(
         checkpoints.state().totals.skipped == 0 ? Level::warning : Level::info,
-        fmt::format("skipping the checkpoint of epoch {}: the previous one is still being written",
-                    records_.complete().size()));
+        fmt::format("skipping the checkpoint of epoch {}: {} is still writing the previous one",
+                    records_.complete().size(), generation.node.members[slowest].description()));
   }
   checkpoints.count(now, occasion == Occasion::last ? 0 : blocked.seconds(), !rows);
 }
