@@ -129,10 +129,11 @@ bool Worker::try_action(const std::function<void()>& action, DiskWait& wait) {
   std::fflush(stdout);
   if (!disk_error) return true;
   slot.try_once([&](WorkerGeneration& generation) {
-    if (wait.is_over(generation)) throw *disk_error;
+    const Error error = with_machine(generation, *disk_error);
+    if (wait.is_over(generation)) throw error;
     if (!generation.is_leader() && !wait.has_begun())  // the leader's pause says so itself
-      setup.events->log(Level::warning, fmt::format("{}; waiting for space", disk_error->what()));
-    wait.pause(generation, disk_error->what());
+      setup.events->log(Level::warning, fmt::format("{}; waiting for space", error.what()));
+    wait.pause(generation, error.what());
   });
   return false;
 }

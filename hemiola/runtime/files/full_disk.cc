@@ -33,6 +33,13 @@ void DiskWait::pause(WorkerGeneration& generation, std::string_view why) {
   next_pause_ = std::min(next_pause_ + seconds(1), kLongestDiskPause);
 }
 
+Error with_machine(const WorkerGeneration& generation, const Error& error) {
+  if (error.code() != ErrorCode::disk_full || generation.node.members.size() == 1) return error;
+  return Error(fmt::format("{}; free some space on {}, or continue without that machine",
+                           error.what(), generation.node.self().machine_name()),
+               error.code());
+}
+
 // A worker that sleeps counts as holding up the job, unlike one in a sum. So all first wait for
 // their own disks, and a disk that hangs is blamed on its node alone.
 bool wait_for_checkpoint(WorkerGeneration& generation) {

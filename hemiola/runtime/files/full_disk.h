@@ -25,6 +25,8 @@ class DiskWait {
   Duration next_pause_ = seconds(1);
 };
 
+// If this node's disk is full and the job has others, names its machine and the remedy.
+Error with_machine(const WorkerGeneration& generation, const Error& error);
 // Returns whether the checkpoint that was being written has found a disk full.
 bool wait_for_checkpoint(WorkerGeneration& generation);
 // Releases the reserved space or deletes a spare checkpoint, if there is any.

@@ -243,7 +243,8 @@ void ResultWriter::publish_summary(WorkerGeneration& generation, Concluded how) 
     generation.sum({});
     if (commit) error = error_of(commit);
     const bool first_try = !std::exchange(tried, true);
-    if (!generation.is_leader() || error) return error;
+    if (error) return with_machine(generation, *error);
+    if (!generation.is_leader()) return std::nullopt;
     // If this node was delayed, a new leader may have reported the result already. The error forces
     // a second try, which this node reaches only if it has not been replaced.
     if (first_try && generation.port.now() - confirmed_at > kLeadershipValidFor) {
