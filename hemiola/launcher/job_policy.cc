@@ -253,7 +253,11 @@ bool JobPolicy::should_kill(const ProcessState& p, Instant now) const {
                               has_lasted(since.suspended, kMaxSuspensionBeforeBegin, now);
     return options_.survives && (is_suspended || (longest_start_ && lingers(p, now)));
   }
-  const bool may_be_saving = p.report.finishing || (is_member(p) && (has_begun_ || p.got_signal));
+  // The last membership may still list a node that has left.
+  const bool has_left =
+      success_ != Ending::none && membership_ && membership_->leaves(NodeId{p.node});
+  const bool may_be_saving =
+      p.report.finishing || (is_member(p) && !has_left && (has_begun_ || p.got_signal));
   if (may_be_saving && !has_lasted(since.suspended, kGrace, now))
     return has_lasted(ending_since_, patience, now);
   return (membership_ && !is_member(p) && !is_proven(p)) || has_lasted(ending_since_, kGrace, now);

@@ -379,6 +379,17 @@ TEST(JobPolicy, A_member_that_does_not_exit_is_killed_after_the_patience_or_a_se
   }
 }
 
+TEST(JobPolicy, A_node_that_has_left_but_does_not_exit_is_killed_soon_after_the_job) {
+  FailureHistory history;
+  JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
+  const ProcessState leaver{.node = 1, .report = {.advanced = true}, .running = true};
+  ProcessState member{.report = {.advanced = true}, .running = false};
+  member.report.outcome.emplace().status = kStoppedEarlyStatus;
+  const Membership last{.members = {{NodeId{0}}}, .leaving = {{NodeId{1}}}};
+  EXPECT_TRUE(policy.update(std::array{member, leaver}, last, Instant{}).kill.empty());
+  EXPECT_EQ(policy.update({&leaver, 1}, last, Instant{} + seconds(10)).kill, std::vector{1u});
+}
+
 TEST(JobPolicy, A_replacement_that_does_not_join_is_killed_and_the_next_one_gets_more_time) {
   FailureHistory history;
   JobPolicy policy({2, true, seconds(600), kHangLimit}, history);
