@@ -48,7 +48,8 @@ def test_a_fragment_runs_inside_a_script(page, code):
                     "loader": run.loader(tokens, batch_size=16, micro_batch_size=4),
                     "criterion": criterion, "cross_entropy": criterion, "files": "texts.json",
                     "tokenize": dict, "pad": list, "datasets": datasets, "math": math,
-                    "torch": torch})
+                    "torch": torch, "train_data": torch.randint(8, (1000,)), "max_iters": 3,
+                    "get_lr": lambda step: 0.1})
 
 
 def test_the_scripts_for_getting_started_run_with_their_commands():
