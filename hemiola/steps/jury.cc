@@ -42,6 +42,12 @@ std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict
                                   const std::set<NodeId>& erratic) const {
   const std::set<NodeId> disputants = parties(digests, contradict);
   if (disputants.empty()) return std::nullopt;
+  // Two healthy results may be far apart on one micro-batch, and still not contradict each other.
+  const auto has_same_rivals = [&](NodeId node, NodeId party) {
+    return std::ranges::all_of(disputants, [&](NodeId rival) {
+      return contradict(node, rival) == contradict(party, rival);
+    });
+  };
   const auto sides_with = [&](const ResultDigest& own, NodeId party) {
     const double to_party = distance(own, digests.at(party));
     return to_party <= kHarmfulDistance && std::ranges::none_of(disputants, [&](NodeId rival) {
@@ -53,7 +59,8 @@ std::optional<Verdict> Jury::vote(const ResultDigests& digests, const Contradict
   for (const NodeId party : disputants) {
     std::set<NodeId> supporters;
     for (const auto& [node, digest] : digests) {
-      if (erratic.contains(party) || erratic.contains(node) || !sides_with(digest, party)) continue;
+      if (erratic.contains(party) || erratic.contains(node)) continue;
+      if (!sides_with(digest, party) && !has_same_rivals(node, party)) continue;
       supporters.insert(node);
       has_member[party] |= disputants.contains(node) && !digest.is_newcomer;
     }

@@ -14,6 +14,7 @@ struct Ballot {
   double result = 0;
   bool is_newcomer = false;
   bool rounds_differently = false;  // then it contradicts nobody
+  bool is_noisy = false;            // it is like the other noisy ones on further micro-batches
 };
 
 // Such as "conviction of 0 2".
@@ -29,6 +30,7 @@ std::string verdict_on(const std::vector<Ballot>& ballots) {
                      .is_newcomer = ballot.is_newcomer};
   }
   const auto verdict = Jury(members, false).vote(digests, [&](NodeId a, NodeId b) {
+    if (ballots[a.value].is_noisy && ballots[b.value].is_noisy) return false;
     return are_far_apart(digests[a], digests[b]) && digests[a].rounding == digests[b].rounding;
   });
   if (!verdict) return "none";
@@ -55,6 +57,11 @@ TEST(Jury, A_machine_votes_for_the_nearest_result_unless_all_are_far) {
   EXPECT_EQ(verdict_on({{0, 1.4}, {1, 1}, {2, 1.1}}), "conviction of 0");
   EXPECT_EQ(verdict_on({{0, 2}, {1, 1}, {2, 1.1, false, true}}), "conviction of 0");
   EXPECT_EQ(verdict_on({{0, 2}, {1, 1}, {2, 5, false, true}}), "tie with 1");
+}
+
+TEST(Jury, Two_machines_that_only_noise_has_put_far_apart_vote_together) {
+  EXPECT_EQ(verdict_on({{0, 1e12, true}, {1, 1, false, false, true}, {2, 2, false, false, true}}),
+            "conviction of 0");
 }
 
 }  // namespace
