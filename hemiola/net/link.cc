@@ -35,7 +35,8 @@ void Link::add(Kind kind, Generation generation, const Bytes& body, StreamHead s
                       body);
   }
   if (!std::exchange(limits_unsent_, true)) limit_unsent_bytes(fd_, kUnsentBytes);
-  waiting_bulk_.push_back({kind, generation, body, stream, trace});
+  (machine_of(kind) == StateMachineId::transfer ? waiting_snapshots_ : waiting_bulk_)
+      .push_back({kind, generation, body, stream, trace});
 }
 
 void Link::return_borrowed_bodies() {
@@ -46,11 +47,12 @@ void Link::return_borrowed_bodies() {
 SendQueue* Link::next_queue() {
   if (!started_bulk_.empty()) return &started_bulk_;
   if (!queue_.empty()) return &queue_;
-  while (!waiting_bulk_.empty() && started_bulk_.bytes() < SendQueue::kChunkBytes) {
-    const auto& [kind, generation, body, stream, trace] = waiting_bulk_.front();
+  auto& waiting = waiting_bulk_.empty() ? waiting_snapshots_ : waiting_bulk_;
+  while (!waiting.empty() && started_bulk_.bytes() < SendQueue::kChunkBytes) {
+    const auto& [kind, generation, body, stream, trace] = waiting.front();
     started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream, trace, check_),
                       body);
-    waiting_bulk_.pop_front();
+    waiting.pop_front();
   }
   return started_bulk_.empty() ? nullptr : &started_bulk_;
 }

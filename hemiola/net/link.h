@@ -94,10 +94,11 @@ class Link {
   NodeId self_;
   BodyCheck check_;
   FrameParser parser_;
-  SendQueue queue_;                          // all messages but the bulk ones
-  std::deque<WaitingMessage> waiting_bulk_;  // bulk messages that others may still overtake
-  SendQueue started_bulk_;                   // bulk frames being sent; they precede all others
-  bool limits_unsent_ = false;               // kUnsentBytes has been set on the socket
+  SendQueue queue_;  // all messages but the bulk ones
+  // Bulk messages that others may still overtake. Those of snapshots yield to the rest.
+  std::deque<WaitingMessage> waiting_bulk_, waiting_snapshots_;
+  SendQueue started_bulk_;      // bulk frames being sent; they precede all others
+  bool limits_unsent_ = false;  // kUnsentBytes has been set on the socket
   bool has_progress_ = false;
   std::unique_ptr<TlsSession> tls_;
   bool blocked_ = false;

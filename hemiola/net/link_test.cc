@@ -96,26 +96,25 @@ TEST(Link, A_link_with_a_full_socket_reports_blocked_until_the_peer_reads) {
   ASSERT_EQ(pair.received[1].size(), 1u);
 }
 
-void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
+void expect_to_overtake(Kind urgent, Kind slow, bool encrypted, bool tcp) {
   constexpr uint32_t kFrames = 64;
   LinkPair pair(encrypted, tcp);
   Link& sender = *pair.links[0];
   while (!(sender.ready() && pair.links[1]->ready()) && !pair.is_broken()) pair.exchange();
   const Bytes large = filled(256 << 10, 'x'), small = filled(10, 'y');
   for (uint32_t i = 0; i < kFrames; ++i) {
-    sender.add(i % 2 ? Kind::partial_sum : Kind::snapshot_range, Generation{i},
-               i % 8 == 7 ? small : large);
+    sender.add(slow, Generation{i}, i % 8 == 7 ? small : large);
   }
   sender.flush();
   EXPECT_TRUE(sender.blocked());
   EXPECT_EQ(sender.backlog(), 0u) << "model data must not hold up the workers' calls";
-  sender.add(Kind::heartbeat, Generation{0}, small);
+  sender.add(urgent, Generation{0}, small);
   while (pair.received[1].size() <= kFrames && !pair.is_broken()) pair.exchange();
 
   ASSERT_EQ(pair.received[1].size(), kFrames + 1);
   uint32_t frames = 0;
   for (const Envelope& message : pair.received[1]) {
-    if (message.kind == Kind::heartbeat) {
+    if (message.kind == urgent) {
       // A Unix socket takes up to its whole buffer, which the peer can read at once.
       EXPECT_LE(frames, tcp ? 3u : 10u);
       continue;
@@ -125,11 +124,13 @@ void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
   }
 }
 
-TEST(Link, A_heartbeat_overtakes_model_data_and_files_which_keep_their_order) {
+TEST(Link, A_heartbeat_overtakes_a_sum_and_that_a_snapshot_but_each_keeps_its_order) {
   for (const bool encrypted : {false, true}) {
     for (const bool tcp : {false, true}) {
       SCOPED_TRACE(testing::Message() << "encrypted " << encrypted << ", tcp " << tcp);
-      expect_heartbeat_to_overtake(encrypted, tcp);
+      expect_to_overtake(Kind::heartbeat, Kind::partial_sum, encrypted, tcp);
+      expect_to_overtake(Kind::heartbeat, Kind::snapshot_range, encrypted, tcp);
+      expect_to_overtake(Kind::partial_sum, Kind::snapshot_range, encrypted, tcp);
     }
   }
 }
