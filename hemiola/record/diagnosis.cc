@@ -498,10 +498,22 @@ Finding Examination::small_or_uneven_steps(double blocked) const {
       .advice = advice_against_traffic() + " A small model may train faster on fewer nodes."};
 }
 
+// The workers count the wait for a newcomer as any other wait, so only the incidents show it.
+double share_of_pauses(const RunRecord& record) {
+  std::map<double, double> pauses;  // by time, because one change may have several incidents
+  for (const Incident& incident : record.incidents()) {
+    if (incident.changes_membership()) pauses[incident.time] = incident.pause_seconds;
+  }
+  double sum = 0;
+  for (const auto& [time, pause] : pauses) sum += pause;
+  return std::min(quotient(sum, record.seconds()), 1.0);
+}
+
 void Examination::examine_other_work() {
   const auto examine = [&](Activity activity, Bottleneck cause, const char* what,
                            const char* advice) {
-    const double share = all_.share(activity);
+    const double share =
+        std::max(all_.share(activity), activity == Activity::paused ? share_of_pauses(record_) : 0);
     if (share < kHighOtherWorkShare) return;
     findings_.push_back(
         {.cause = cause,
@@ -516,7 +528,8 @@ void Examination::examine_other_work() {
       "Save less often (checkpoint.every), or to a faster disk. In a short run this is normal.");
   examine(Activity::paused, Bottleneck::node_changes,
           "Pausing for nodes that failed, left or joined",
-          "Find out why the nodes fail. Until a silent node is removed, the others wait for it.");
+          "Find out why the nodes fail. The others wait until a silent node is removed, and for a "
+          "new process that has not warmed up.");
 }
 
 Finding Examination::refusal() const {

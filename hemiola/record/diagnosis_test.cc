@@ -27,6 +27,15 @@ TEST(Diagnosis, Names_a_slow_node_and_its_host) {
             "same work, and the others waited 3 % of their time for it.");
 }
 
+TEST(Diagnosis, A_run_that_has_long_waited_for_a_newcomer_is_not_called_healthy) {
+  RunRecord run = three_equal_nodes();
+  run.processes[0].incidents = {{Incident::Kind::joined, 5, 1, 20},
+                                {Incident::Kind::joined, 5, 2, 20}};
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::none);
+  run.processes[0].incidents.push_back({Incident::Kind::joined, 50, 1, 20});
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::node_changes);
+}
+
 TEST(Diagnosis, A_run_that_has_refused_a_machine_is_never_called_healthy) {
   RunRecord run = three_equal_nodes();
   run.facts.refused = {{"vm-2", "node 3 on vm-2 differs"}};
