@@ -219,7 +219,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       round_trip<GiveBlock>,
       round_trip<ReducePart>,
       round_trip<ReduceSum>,
-      [](const Bytes& body) { try_decode<steps::StepStatus>(body); },  // RowStatus has padding
+      round_trip<steps::StepStatus>,
       round_trip<steps::Proceed>,
       round_trip<steps::ReplayTime>,
       round_trip<transfer::Request>,

@@ -67,6 +67,8 @@ struct RowStatus {
   uint64_t origin_bytes = 0;  // of all tables at the start of the job
   bool has_origin = false;    // the job is still there, and the node can load any partition
   bool has_update = false;    // it could commit its open step
+
+  auto fields() { return std::tie(held, memory, origin_bytes, has_origin, has_update); }
 };
 
 // The gradients of distinct rows of one table.
