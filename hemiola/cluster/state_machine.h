@@ -145,6 +145,7 @@ class ClusterStateMachine : public StateMachine {
     bool is_loading_data = false;
     bool is_standby = false;
     Instant waiting_since;  // to be admitted
+    Instant prepared_at;    // if it has loaded its data since then
     bool is_wait_logged = false;
     Duration waits_for_others;  // see Join
     size_t members = 0;         // of the job that it wants to join, as the store has them

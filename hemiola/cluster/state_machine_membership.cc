@@ -65,7 +65,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   const bool replaces_leader = leader() == options_.self;
   if (!replaces_leader && (joining_.members == 0 || !connections_.is_connected(leader()))) return;
   if (joining_.is_loading_data) return;
-  const Duration waited = now - joining_.waiting_since;
+  const Duration waited = now - std::max(joining_.waiting_since, joining_.prepared_at);
   if (waited < options_.log_wait || std::exchange(joining_.is_wait_logged, true)) return;
   const std::string self = name_of(options_.self);
   out.log(Level::warning,
@@ -80,6 +80,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
   joining_.is_loading_data = false;
+  joining_.prepared_at = now;
   data_ = {prepared.digest, prepared.examples, prepared.state_machines, prepared.fingerprints,
            declarations_};
   if (!prepared.error.empty()) {

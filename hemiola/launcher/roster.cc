@@ -143,7 +143,7 @@ MachineStatus Roster::describe(const Machine& machine) const {
       set(joining, membership_.nodes() > 0 ? "it is admitted between two steps"
                                            : "it is waiting for the other nodes");
     } else if (report.joined) {
-      set(joining, "it is loading its data");
+      set(joining, "it is loading its data or warming up");
     } else {
       set(starting, "its program has not called join() yet");
     }
