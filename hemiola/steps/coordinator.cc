@@ -36,8 +36,10 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
 }
 
 Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
-                         const std::vector<Member>& members, ClusterLink cluster)
+                         Duration& usual_step, const std::vector<Member>& members,
+                         ClusterLink cluster)
     : options_(options),
+      usual_step_(usual_step),
       accumulator_(accumulator),
       nodes_(static_cast<uint32_t>(members.size())),
       cluster_(std::move(cluster)),
@@ -219,7 +221,9 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
   // A step may end while the node still computes a micro-batch that another one has taken over.
   const Instant free_since = std::max(last_step_ended_, last_claims_[node]);
   if (steps_ended_ > 0) sample_.nodes[node.value].update_seconds = (now - free_since).seconds();
-  if (is_first) open_scheduler(now);
+  if (!is_first) return;
+  step_began_ = now;
+  open_scheduler(now);
 }
 
 void Coordinator::open_scheduler(Instant now) {
@@ -340,8 +344,10 @@ bool Coordinator::is_audit_of_newcomers() const {
 }
 
 void Coordinator::measure_wait_for_newcomers(Instant now, Outbox& out) {
-  if (const auto since = std::exchange(waits_for_newcomers_since_, std::nullopt))
+  if (const auto since = std::exchange(waits_for_newcomers_since_, std::nullopt)) {
     cluster_.add_to_pause(now - *since);
+    step_began_ = step_began_ + (now - *since);
+  }
   if (newcomers_.empty() || !barrier_.position() || outcome_) return;
   const bool waits = barrier_.have_all_arrived_but(newcomers_)
                          ? barrier_.is_anyone_waiting() || are_all_reported()
@@ -349,6 +355,17 @@ void Coordinator::measure_wait_for_newcomers(Instant now, Outbox& out) {
   if (!waits) return;
   waits_for_newcomers_since_ = now;
   wake_by(now + seconds(1), out);  // the wait may end with the generation
+}
+
+// A late member's transfer shares the links with the step. An audit is counted by itself.
+void Coordinator::measure_slowdown(Instant now) {
+  const Duration took = now - step_began_;
+  if (audit_) return;
+  if (!barrier_.has_late_members()) {
+    if (newcomers_.empty()) usual_step_ = took;
+  } else if (usual_step_ > Duration{} && took > usual_step_) {
+    cluster_.add_to_pause(took - usual_step_);
+  }
 }
 
 void Coordinator::wake_by(Instant when, Outbox& out) {
@@ -442,6 +459,7 @@ uint32_t Coordinator::results_needed() const {
 }
 
 void Coordinator::commit(Instant now, Outbox& out) {
+  measure_slowdown(now);
   report_step(scheduler_, true, now);
   if (const auto slow = scheduler_.take_long_warm_up())
     out.log(Level::warning, warm_up_advice(jury_.name_of(slow->first), slow->second));

@@ -39,7 +39,7 @@ struct ClusterLink {
 class Coordinator {
  public:
   // The first two arguments must outlive this.
-  Coordinator(const Options& options, const Accumulator& accumulator,
+  Coordinator(const Options& options, const Accumulator& accumulator, Duration& usual_step,
               const std::vector<Member>& members, ClusterLink cluster);
 
   void on_message(const Envelope& message, Instant now, Outbox& out);
@@ -69,6 +69,7 @@ class Coordinator {
   bool are_all_reported() const;  // REQUIRES: a node has arrived
   bool is_audit_of_newcomers() const;
   void measure_wait_for_newcomers(Instant now, Outbox& out);
+  void measure_slowdown(Instant now);
   void report_catch_up();
   void wake_by(Instant when, Outbox& out);
   void open_scheduler(Instant now);
@@ -86,6 +87,7 @@ class Coordinator {
   void fail(StepsFailed failure, Outbox& out);
 
   const Options& options_;
+  Duration& usual_step_;            // from the first arrival to the commit
   const Accumulator& accumulator_;  // of this node, for its grid
   const uint32_t nodes_;
   const ClusterLink cluster_;
@@ -112,6 +114,7 @@ class Coordinator {
 
   // The state of the open step.
   StepSample sample_;
+  Instant step_began_;  // later by the waits that count as a pause already
   OpenStep open_;
   std::optional<Audit> audit_;
   std::set<NodeId> idle_after_audit_;       // the others had begun the step before it

@@ -57,6 +57,7 @@ struct NodeSteps {
   uint32_t late_steps = 0;
 
   SpeedEstimate speed;  // for the leader of the next generation
+  Duration usual_step;  // as this node has last measured it as the leader
 
   // That of the last audit that raised no doubt, or else that in which this process began.
   std::optional<uint64_t> audited_step;

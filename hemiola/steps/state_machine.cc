@@ -19,7 +19,8 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
   steps.is_receiving_state = false;
   if (steps.rows) rows_.emplace(steps, self, static_cast<uint32_t>(members.size()));
   if (self == kLeader)
-    coordinator_.emplace(steps.options, steps.accumulator, members, std::move(cluster));
+    coordinator_.emplace(steps.options, steps.accumulator, steps.usual_step, members,
+                         std::move(cluster));
 }
 
 void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
