@@ -101,7 +101,9 @@ class Coordinator {
                                                  Instant now, Outbox& out);
 
   void set_catch_up(CatchUp catch_up) { catch_up_ = std::move(catch_up); }
-  bool have_all_caught_up() const { return all_have_model_but({}) && !catch_up_.has_late_members; }
+  bool have_all_caught_up() const {
+    return catch_up_.without_model.empty() && !catch_up_.has_late_members;
+  }
   // Nodes that leave or are dismissed wait until this has moved the rows that only they hold.
   using Drainer = std::function<Drain(std::span<const NodeId>)>;
   void drain_with(Drainer drain) { drain_ = std::move(drain); }
@@ -157,7 +159,8 @@ class Coordinator {
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
   void propose_first_membership(Instant now, Outbox& out);
-  bool all_have_model_but(std::span<const NodeId> nodes) const;
+  // False if new nodes would be left alone without the model.
+  bool can_spare(std::span<const NodeId> nodes) const;
   void end_after_removal(size_t remaining, Instant now, Outbox& out);
   void let_hung_node_leave(NodeId node, Instant now, Outbox& out);
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);

@@ -16,6 +16,9 @@ namespace {
 // If a node fails before all nodes have arrived, the others have this long to arrive and learn why.
 constexpr Duration kWaitAfterEarlyFailure = seconds(5);
 
+// The last nodes with the model wait that long for a newcomer to get it, and then save it instead.
+constexpr Duration kWaitForHandover = seconds(3);
+
 std::string number_of(size_t count, const char* noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
@@ -130,19 +133,19 @@ void Coordinator::end_after_removal(size_t remaining, Instant now, Outbox& out) 
   end(last_removal_.result, why, now, out, last_removal_.code);
 }
 
-bool Coordinator::all_have_model_but(std::span<const NodeId> nodes) const {
-  size_t lacking = catch_up_.without_model.size();
-  for (const NodeId node : nodes) {
-    if (const auto rank = membership_.rank_of(node))
-      lacking -= catch_up_.without_model.count(NodeId{*rank});
+bool Coordinator::can_spare(std::span<const NodeId> nodes) const {
+  for (NodeId rank{0}; rank.value < membership_.nodes(); ++rank.value) {
+    const NodeId node = membership_.members[rank.value].node;
+    const bool stays = std::ranges::count(nodes, node) == 0 && !planner_.removed().contains(node);
+    if (stays && !catch_up_.without_model.contains(rank)) return true;
   }
-  return lacking == 0;
+  return catch_up_.without_model.empty();
 }
 
 // The node repeats its request with every heartbeat.
 void Coordinator::let_hung_node_leave(NodeId node, Instant now, Outbox& out) {
   if (phase_ != Phase::running || !options_.survives_failures) return;
-  if (!all_have_model_but(std::span(&node, 1))) return;
+  if (!can_spare(std::span(&node, 1))) return;
   if (planner_.is_blocked() || membership_.nodes() == 1 || !membership_.rank_of(node)) return;
   last_removal_ = {"the program of " + name_of(node) + " hung"};
   planner_.approve({.leaving = {node}});
@@ -176,13 +179,17 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   if (phase_ != Phase::running || !shutdown_reason_.empty()) return;
   const auto departure = planner_.next_departure(now, out);
-  if (!departure || !all_have_model_but(departure->leaving)) return;
+  if (!departure) return;
+  const bool takes_model = !can_spare(departure->leaving);
+  const bool must_save =
+      can_spare({}) && !departure->may_wait && now - departure->first_request >= kWaitForHandover;
+  if (takes_model && !must_save) return;
   const std::string names = names_of(departure->leaving);
   const bool is_singular = departure->leaving.size() == 1;
   const std::string staying = number_of(departure->staying, "node");
   const bool are_too_few =
       !options_.survives_failures || departure->staying < std::max(options_.min_nodes, 1u);
-  const Drain rows = are_too_few ? Drain::impossible : drain_(departure->leaving);
+  const Drain rows = are_too_few || takes_model ? Drain::impossible : drain_(departure->leaving);
   if (rows == Drain::impossible && !are_too_few && departure->may_wait) {
     if (std::exchange(has_logged_full_, true)) return;
     return out.log(
@@ -192,8 +199,9 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   }
   if (rows == Drain::impossible) {
     return shut_down_gracefully(
-        fmt::format("ended early: {} {} asked to leave, and the job cannot continue with {}", names,
-                    is_singular ? "was" : "were", staying),
+        fmt::format("ended early: {} {} asked to leave, and the job cannot continue with {}{}",
+                    names, is_singular ? "was" : "were", staying,
+                    takes_model ? " without the model" : ""),
         out);
   }
   // Wait for a heartbeat from every member, so that no state is handed to a node that has failed.
@@ -226,7 +234,7 @@ std::vector<standbys::Standing> Coordinator::judge_machines(standbys::StateSize 
     dismissed_ = std::move(changes.dismissed);
     standings = std::move(changes.standings);
   }
-  if (dismissed_.empty() || !all_have_model_but(dismissed_)) return standings;
+  if (dismissed_.empty() || !can_spare(dismissed_)) return standings;
   const Drain rows = drain_(dismissed_);
   if (rows == Drain::complete) {
     planner_.approve({.leaving = dismissed_});
@@ -255,8 +263,9 @@ std::string Coordinator::awaited() const {
                        all);
   const std::vector<NodeId> loading = gate_.unready();
   if (loading.empty() || loading.size() == all) return "";  // none is waiting for another
-  return names_of(loading) + (loading.size() == 1 ? ", which is still loading its data"
-                                                  : ", which are still loading their data");
+  return names_of(loading) + (loading.size() == 1
+                                  ? ", which is still loading its data or warming up"
+                                  : ", which are still loading their data or warming up");
 }
 
 void Coordinator::log_long_wait(std::string awaited, Instant now, Outbox& out) {

@@ -51,9 +51,8 @@ struct StepSample {
 
 // How far the new nodes have come, by rank.
 struct CatchUp {
-  // While there are any, no other node may leave, because it may be the last one with the model.
-  std::set<NodeId> without_model;
-  bool has_late_members = false;  // for whom all would wait in a pause
+  std::set<NodeId> without_model;  // all, until the leader has heard from them
+  bool has_late_members = false;   // for whom all would wait in a pause
   // The least time in which a late member has replayed a step, once it has replayed several.
   std::map<NodeId, double> replay_seconds;
 };

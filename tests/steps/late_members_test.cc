@@ -115,6 +115,21 @@ TEST(LateMembers, A_second_newcomer_is_admitted_only_when_the_first_has_caught_u
   });
 }
 
+TEST(LateMembers, A_preempted_member_leaves_during_the_transfer_and_the_last_one_saves) {
+  FleetJob job = job_with_newcomer();
+  job.ballast_bytes *= 5;
+  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+    admit_newcomer(fleet);
+    fleet.ask_to_leave(1);
+    fleet.steps_in(3);
+    EXPECT_FALSE(fleet.takes_part(1));
+    fleet.ask_to_leave(0);
+    const Instant asked = fleet.now();
+    while (!fleet.has_stopped) fleet.steps_in(0);
+    EXPECT_LT(fleet.now() - asked, seconds(10));
+  });
+}
+
 TEST(LateMembers, One_whose_link_collapses_is_dropped_although_it_lacks_the_model) {
   FleetJob job = job_with_newcomer();
   job.values = 10'000;
@@ -128,9 +143,9 @@ TEST(LateMembers, One_whose_link_collapses_is_dropped_although_it_lacks_the_mode
 }
 
 // A model of 1 B parameters at 8 bits on gigabit Ethernet, of which both are scaled down. The times
-// of the GPUs are estimates, and there is memory for three results. Every ten minutes a machine
-// vanishes, and is back after 70 s.
-TEST(LateMembers, A_large_model_keeps_most_of_its_speed_on_machines_that_are_preempted) {
+// of the GPUs are estimates. Every ten minutes on average a machine vanishes, and is back after 70
+// s.
+double speed_of_large_model(uint32_t most_late_steps) {
   constexpr double kScale = 1e-3, kLink = 1000 * kMegabit * kScale, kCopying = 15;
   FleetJob job{.machines = std::vector(4, FleetMachine{.up = kLink, .down = kLink}),
                .values = 1'000'000,
@@ -138,7 +153,9 @@ TEST(LateMembers, A_large_model_keeps_most_of_its_speed_on_machines_that_are_pre
                .micro_batch_seconds = 0.96,
                .noise = 0.03,
                .settings = {"sync.compress=quantise(8)"},
-               .tuning = {.chunk_values = 4096, .window_bytes = 32 << 10, .most_late_steps = 3},
+               .tuning = {.chunk_values = 4096,
+                          .window_bytes = 32 << 10,
+                          .most_late_steps = most_late_steps},
                .transfer = {.chunk_bytes = 2048},
                .ballast_bytes = 8'000'000};
   job.before_work = [](hemiola::Run& run, size_t, FleetWork work) {
@@ -146,7 +163,8 @@ TEST(LateMembers, A_large_model_keeps_most_of_its_speed_on_machines_that_are_pre
     if (work == FleetWork::update) run.spend(0.1);
   };
   job.sums_every = 10;
-  UnequalFleet::run(job, [](UnequalFleet& fleet) {
+  double kept = 0;
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
     fleet.measure(0, 3);
     const double undisturbed = fleet.measure(0, 10);
     const Instant start = fleet.now();
@@ -159,12 +177,18 @@ TEST(LateMembers, A_large_model_keeps_most_of_its_speed_on_machines_that_are_pre
       fleet.lose(machine);
       steps += static_cast<double>(fleet.steps_in(51));
       fleet.add(machine);
-      steps += static_cast<double>(fleet.steps_in(random.uniform(300, 900) - 70));
+      steps += static_cast<double>(fleet.steps_in(325 + 50 * (losses * 5 % 12) - 70));
     }
-    const double kept = steps * undisturbed / (fleet.now() - start).seconds();
-    std::printf("  steps of %.1f s, and %.1f %% of that speed\n", undisturbed, 100 * kept);
-    EXPECT_GE(kept, 0.82);
+    kept = steps * undisturbed / (fleet.now() - start).seconds();
   });
+  std::printf("  late for at most %u steps: %.1f %% of the undisturbed speed\n", most_late_steps,
+              100 * kept);
+  return kept;
+}
+
+TEST(LateMembers, A_large_model_keeps_most_of_its_speed_on_machines_that_are_preempted) {
+  EXPECT_GE(speed_of_large_model(steps::Tuning{}.most_late_steps), 0.82);
+  EXPECT_GT(speed_of_large_model(3), speed_of_large_model(0));  // with less memory, and with none
 }
 
 // The newcomer's uplink would need 20 s for an all-reduce of the momentum.

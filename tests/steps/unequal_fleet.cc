@@ -76,6 +76,7 @@ Config UnequalFleet::config() {
   settings.push_back("cluster.max_nodes=" + std::to_string(machine_of_.size()));
   const auto listener = [this](const RunEvent& event) {
     if (const auto* verdict = std::get_if<MachineJudged>(&event)) verdicts.push_back(*verdict);
+    if (const auto* end = std::get_if<RunFinished>(&event)) has_stopped = end->ended_early;
   };
   return {.nodes = static_cast<int>(first_nodes_),
           .scheme = job_.scheme,
@@ -239,6 +240,12 @@ void UnequalFleet::lose(size_t machine) {
   is_there_[machine] = false;
   for (const NodeId node : world_->options().network.access[machine].nodes)
     world_->inject(sim::kill(world_->now(), node));
+}
+
+void UnequalFleet::ask_to_leave(size_t machine) {
+  is_there_[machine] = false;
+  for (const NodeId node : world_->options().network.access[machine].nodes)
+    world_->inject(sim::leave(world_->now(), node));
 }
 
 void UnequalFleet::set_bandwidth(size_t machine, double bytes_per_second) {

@@ -63,6 +63,7 @@ class UnequalFleet {
   // Machines are named by their index. Their processes are started again whenever they end.
   void add(size_t machine) { is_there_[machine] = true; }
   void lose(size_t machine);
+  void ask_to_leave(size_t machine);
   void set_bandwidth(size_t machine, double bytes_per_second);
   void cut_off(size_t machine, Duration span);  // it is silent, and continues afterwards
   void lose_store(Duration span) { world_->inject(sim::store_outage(world_->now(), span)); }
@@ -74,6 +75,7 @@ class UnequalFleet {
   uint64_t computed_by(size_t machine) const { return computed_[machine]; }  // micro-batches
   double longest_step() const;  // in the last measure()
   std::vector<MachineJudged> verdicts;
+  bool has_stopped = false;  // gracefully
   // Of the model after each exact step. All nodes must agree on it.
   std::map<uint64_t, uint64_t> hashes;
 
