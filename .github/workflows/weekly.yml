@@ -11,6 +11,22 @@ permissions:
   contents: read
 
 jobs:
+  # With the newest compiler and libraries, and as a user without root.
+  conda:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    defaults:
+      run:
+        shell: bash -el {0}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-file: environment.yml
+      - run: pip install . pytest pandas
+      - run: hemiola train examples/ratings.toml --nodes 2
+      - run: pytest python/tests/run_test.py python/tests/tables_test.py
+
   check:
     runs-on: ubuntu-latest
     timeout-minutes: 300

@@ -1,5 +1,2 @@
-find_package(ZLIB REQUIRED)
-find_package(BZip2 REQUIRED)
-find_library(ZSTD_LIBRARY zstd REQUIRED)
 hemiola_folder(data io core kernels)
-target_link_libraries(hemiola_data PRIVATE ZLIB::ZLIB BZip2::BZip2 ${ZSTD_LIBRARY})
+target_link_libraries(hemiola_data PRIVATE ZLIB::ZLIB BZip2::BZip2 ${zstd_LIBRARY})

@@ -1,3 +1,2 @@
-find_package(ZLIB REQUIRED)
 hemiola_folder(io core)
 target_link_libraries(hemiola_io PRIVATE ZLIB::ZLIB)  # for CRC-32
