@@ -23,7 +23,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           environment-file: environment.yml
-      - run: pip install . pytest pandas
+      - run: pip install . pytest pandas pyarrow
       - run: hemiola train examples/ratings.toml --nodes 2
       - run: pytest python/tests/run_test.py python/tests/tables_test.py
 

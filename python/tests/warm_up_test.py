@@ -53,7 +53,7 @@ def test_the_pause_of_a_join_includes_the_wait_for_a_cold_process():
                 os.kill(os.getpid(), 9)
             if step.number == 10 and run.id == 0:
                 wait_for_join_requests(1)
-        """), nodes=2, options=["--verbose", "--out=run"])
+        """), nodes=2, options=["--verbose", "--out=run"], env={"PYTHONPATH": str(PROGRAM.parent)})
     assert job.wait() == 0
     processes = json.loads(Path("run/record.json").read_text())["processes"]
     [join] = (incident for process in processes for incident in process.get("incidents", [])
