@@ -182,8 +182,9 @@ StateMachine::Fetching* StateMachine::begin_fetch(Fetch& fetch, Outbox& out) {
 }
 
 bool StateMachine::advance(const std::string& name, Fetching& fetching, Instant now, Outbox& out) {
-  auto& [download, call] = fetching;
-  review_holders(download, out);
+  Download& download = fetching.download;
+  Fetch*& call = fetching.call;
+  review_holders(fetching, out);
   download.give_up_on_stalled_relay(now, out);
   const std::optional<Snapshot>& listing = download.listing();
   if (listing && download.into() == Fetch::Into::memory) {
@@ -207,7 +208,11 @@ bool StateMachine::advance(const std::string& name, Fetching& fetching, Instant 
   return download.is_complete();
 }
 
-void StateMachine::review_holders(Download& download, Outbox& out) const {
+void StateMachine::review_holders(Fetching& fetching, Outbox& out) const {
+  Download& download = fetching.download;
+  // This node may have become the founder, because the first one has not even connected.
+  if (fetching.leader && fetching.leader != leader_ && membership_.members.empty())
+    download.give_up_on(*std::exchange(fetching.leader, {}), "another node begins the job", out);
   for (const NodeId holder : std::vector(download.wanted.holders)) {
     if (!is_outside_job(holder)) continue;
     download.give_up_on(holder,
@@ -220,6 +225,7 @@ void StateMachine::review_holders(Download& download, Outbox& out) const {
   const bool follows = leader_ && *leader_ != self_;
   if (unknown == download.wanted.holders.end() || (!follows && links_.empty())) return;
   *unknown = follows ? *leader_ : *links_.begin();
+  if (follows) fetching.leader = leader_;
   download.find_source(out);
 }
 

@@ -54,6 +54,7 @@ class StateMachine : public hemiola::StateMachine {
   struct Fetching {
     Download download;
     Fetch* call = nullptr;
+    std::optional<NodeId> leader = {};  // the holder that stands for kCurrentLeader
   };
 
   void on_call(TransferCall& call, Outbox& out);
@@ -65,7 +66,7 @@ class StateMachine : public hemiola::StateMachine {
   Fetching* begin_fetch(Fetch& fetch, Outbox& out);
   // Returns whether the download is over.
   bool advance(const std::string& name, Fetching& fetching, Instant now, Outbox& out);
-  void review_holders(Download& download, Outbox& out) const;
+  void review_holders(Fetching& fetching, Outbox& out) const;
   // Whether the job is known not to have this node or, for kCurrentLeader, any node but this one.
   bool is_outside_job(NodeId node) const;
   void answer_requests(Outbox& out);

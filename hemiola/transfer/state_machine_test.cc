@@ -224,5 +224,17 @@ TEST(Snapshot, Detaching_copies_only_what_is_borrowed) {
   EXPECT_EQ(content_of(snapshot), "borrowed?wnedrows");
 }
 
+TEST(Transfer, A_node_that_becomes_the_founder_stops_waiting_for_the_first_one) {
+  StateMachine machine(NodeId{1}, 1);
+  Outbox out;
+  const auto on = [&](Event event) { machine.on(event, Instant{}, out); };
+  Fetch fetch({"run", 0, {kCurrentLeader}}, Fetch::Into::listing);
+  on(Notice{JoiningThrough{NodeId{0}}});
+  on(CallPosted{&fetch});
+  EXPECT_TRUE(out.completions.empty());
+  on(Notice{JoiningThrough{NodeId{1}, {{.node = NodeId{1}}, {.node = NodeId{0}}}}});
+  EXPECT_EQ(out.completions.size(), 1u);
+}
+
 }  // namespace
 }  // namespace hemiola::transfer
