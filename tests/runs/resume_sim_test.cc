@@ -189,9 +189,8 @@ TEST(Resuming, Nodes_that_start_from_different_epochs_fail_the_job_with_that_rea
   }
   const sim::Outcome outcome = world.run();
   ASSERT_TRUE(outcome.finished && !outcome.over.ok);
-  EXPECT_NE(
-      outcome.over.reason.find("this one is at the end of epoch 0, another at the end of epoch 2"),
-      std::string::npos)
+  EXPECT_NE(outcome.over.reason.find("not all nodes resume from the same checkpoint"),
+            std::string::npos)
       << outcome.over.reason;
 }
 
