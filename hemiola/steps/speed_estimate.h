@@ -45,7 +45,7 @@ class SpeedEstimate {
     if (is_settled_) return;
     unsettled_seconds_ += seconds;
     is_settled_ = ++count_ > kWarmUpMicroBatches && !has_fallen;
-    if (is_settled_) warm_up_seconds_ = unsettled_seconds_ - count_ * seconds_;
+    if (is_settled_) warm_up_seconds_ = std::max(unsettled_seconds_ - count_ * seconds_, 0.0);
   }
 
   // Whether to measure the node although it gets no work. The job can hide `hidden` seconds of a

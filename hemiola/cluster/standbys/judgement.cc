@@ -18,7 +18,7 @@ using StepOf = std::function<double(const Set&)>;
 constexpr double kClearGain = 1.1;
 // A trial ends after the fewest samples if they agree, and otherwise after the most.
 constexpr size_t kFewestSamples = 3, kMostSamples = 15;
-constexpr double kNoise = 1.05;
+constexpr double kNoise = 1.05, kHiccup = 1.5;
 // A newcomer that cannot be a late member may stop the job for that long without more ado.
 constexpr double kHarmlessPauseSeconds = 30;
 // Beyond those for its micro-batches.
@@ -231,7 +231,7 @@ class Judge {
   void judge_trial() {
     const double before = machine(present_.back()).step_without;
     // A hiccup only makes a step slower, and other newcomers are waiting for this trial to end.
-    const bool has_gained = fleet_.has_long_steps && median(fleet_.steps) * kClearGain < before;
+    const bool has_gained = fleet_.has_long_steps && usual_of(fleet_.steps) * kClearGain < before;
     const size_t fewest = has_gained ? 1 : kFewestSamples;
     if (fleet_.is_overdue ? fleet_.step < 2 * before : fleet_.steps.size() < fewest) return;
     const auto is_on_trial = [&](size_t m) { return machine(m).role == Role::on_trial; };
@@ -244,7 +244,7 @@ class Judge {
     }
     Set members = present_, staying = present_;
     std::erase_if(members, is_on_trial);
-    const double after = fleet_.is_overdue ? fleet_.step : median(fleet_.steps);
+    const double after = fleet_.is_overdue ? fleet_.step : usual_of(fleet_.steps);
 
     const auto may_go = [&](size_t m) {
       return (is_on_trial(m) || machine(m).is_stopgap) && machine(m).override == Override::none;
@@ -267,9 +267,12 @@ class Judge {
     const bool replaces = is_exact() && fleet_.work.micro_batches <= nodes_in(members);
     const double goal = replaces ? before / kNoise : before;
     const auto is_useless = [&](size_t m) { return !is_on_trial(m) || is_idle(machine(m)); };
-    const bool is_clear = fleet_.is_overdue || fleet_.steps.size() >= kMostSamples ||
-                          std::ranges::max(fleet_.steps) < goal ||
-                          std::ranges::min(fleet_.steps) > goal * (replaces ? 1 : kNoise);
+    const auto have_agreed = [&] {
+      const auto [shortest, longest] = std::ranges::minmax(fleet_.steps);
+      const bool are_longer = shortest > goal * (replaces ? 1 : kNoise);
+      return longest < goal || (are_longer && longest < kHiccup * shortest);
+    };
+    const bool is_clear = fleet_.is_overdue || fleet_.steps.size() >= kMostSamples || have_agreed();
     const bool are_idle = std::ranges::all_of(present_, is_useless);
     if (!is_clear && !are_idle) return;
     for (size_t m = members.size(); m < present_.size() && (are_idle || after >= goal); ++m) {
@@ -372,7 +375,7 @@ class Judge {
         // One that has been tried returns only if the job has become slower than it was with it.
         const double step = std::max(model(after_admitting(m)), standby.step_with);
         const bool may_help =
-            standby.step_with > 0 ? step * kClearGain < fleet_.step : step < median(fleet_.steps);
+            standby.step_with > 0 ? step * kClearGain < fleet_.step : step < usual_of(fleet_.steps);
         const Cause cause = !may_help                     ? cause_of(m, present_)
                             : is_worth_its_pause(standby) ? Cause::none
                                                           : Cause::transfer;
@@ -380,7 +383,7 @@ class Judge {
         if (is_tried && invited != present_ && is_outrun(m, invited)) continue;
         if (is_tried) invited = with(invited, m);
         verdicts_[m] = {is_tried ? Outcome::takes_part : Outcome::waits, cause, Override::none,
-                        step, median(fleet_.steps)};
+                        step, usual_of(fleet_.steps)};
       }
     }
   }
@@ -393,9 +396,9 @@ class Judge {
 
 }  // namespace
 
-double median(std::vector<double> values) {
+double usual_of(std::vector<double> values) {
   std::ranges::sort(values);
-  return values.empty() ? 0 : values[values.size() / 2];
+  return values.empty() ? 0 : values[values.size() / 4];
 }
 
 double pause_for(const Fleet& fleet, const Machine& newcomer) {

@@ -90,7 +90,8 @@ struct Verdict {
   bool needs_trial = true;  // if a standby is to take part
 };
 
-double median(std::vector<double> values);  // 0 if there are none
+// The lower quartile, because a compilation only ever makes a step longer. 0 if there are none.
+double usual_of(std::vector<double> values);
 
 // For how long the job would stand still if the machine joined. REQUIRES: its link is known.
 double pause_for(const Fleet& fleet, const Machine& newcomer);

@@ -71,7 +71,7 @@ void Standbys::on_membership_changed(Instant now) {
       present.push_back(member.domain.machine);
   }
   const std::vector<MachineId> earlier = std::exchange(present_, present);
-  double before = median(meter_.samples());
+  double before = usual_of(meter_.samples());
   bool is_predicted = meter_.is_predicted();
   restart_meter();
   probe_.reset();
