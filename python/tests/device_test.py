@@ -139,6 +139,7 @@ SHOW_GPUS = ["sh", "-c", "echo sees=${CUDA_VISIBLE_DEVICES-all}/$LOCAL_RANK"]
 @pytest.mark.parametrize("options, allowed, expected", [
     ("-n 2", None, "0/0 1/0"), ("-n 3", "3,1", "1/0 3/0 3/0"), ("-n 1", None, "all/0"),
     ("-n gpu --gpus-per-node 2", None, "0,1/0 2,3/0"), ("--gpus-per-node=2", "2,0,1", "2,0/0"),
+    ("-n 3 --gpus-per-node 2", None, "0,1/0 0,1/0 2,3/0"),
     ("-n 2", "", "/0 /1"), ("--gpus-per-node 3", "0,1", "")])
 def test_a_node_sees_only_its_own_gpus_among_the_allowed_ones(options, allowed, expected):
     variables = {"FAKE_CUDA_DEVICES": "4"} | ({} if allowed is None
@@ -147,6 +148,7 @@ def test_a_node_sees_only_its_own_gpus_among_the_allowed_ones(options, allowed, 
                          env=os.environ | variables, capture_output=True)
     assert sorted(job.stdout.replace("sees=", "").split()) == expected.split()
     assert job.returncode == (0 if expected else 1)
+    assert ("share the GPUs" in job.stderr) == (options == "-n 3 --gpus-per-node 2")
 
 
 def test_so_do_the_nodes_of_separate_agents(monkeypatch):
