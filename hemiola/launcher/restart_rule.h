@@ -14,10 +14,12 @@ namespace hemiola {
 
 // Of a node, since one of its processes was last a member.
 struct FailedStarts {
+  static constexpr uint32_t kMany = 3;  // so many are no accident
+
   uint32_t all = 0;
   uint32_t by_error = 0;  // the others were killed, or lost with their machine
 
-  bool are_many() const { return all >= 3; }
+  bool are_many() const { return all >= kMany; }
   bool may_be_accidents() const { return by_error == 0 && !are_many(); }
 };
 

@@ -8,6 +8,7 @@
 #include <ranges>
 
 #include "hemiola/agent/node_process.h"
+#include "hemiola/launcher/restart_rule.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola::fleet {
@@ -734,8 +735,7 @@ void Roster::set_aside(uint32_t node, const std::string& problem, ErrorCode caus
 bool Roster::defer_unready_machines() {
   if (membership_.nodes() > 0) return false;
   // What has failed after join() on so many machines in turn is the program.
-  constexpr ptrdiff_t kMostTries = 3;
-  if (std::ranges::count_if(usable_machines(), &Machine::is_deferred) + 1 >= kMostTries)
+  if (std::ranges::count_if(usable_machines(), &Machine::is_deferred) + 1 >= FailedStarts::kMany)
     unready_node_0_ = 0;
   std::vector<MachineId> unready;
   bool has_other = false;
