@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Does a real fine-tune survive everything at once, and how much of its machines' time does it use?
 
-    python bench/pytorch/hard_run.py [solo] [hemiola] [torchrun] [--steps 130]
+    python bench/pytorch/hard_run.py [solo] [hemiola] [torchrun] [preemptions] [--steps 130]
 
 The job (hard_run_job/) fine-tunes all 23 M parameters of MiniLM on Wikipedia text, with gradients
 of 8 bits. Its four machines (PLACES) are namespaces with their own disks, CPU quotas and links, and
@@ -10,15 +10,20 @@ rented ones loses its power without notice, and 10 s later a new one with an emp
 place. The launcher is killed once, and repeated 20 s later. A machine with a link of 5 Mbit/s and
 one with stale data try to join.
 
-    solo      `python train.py`, for the bits that the job must end with. It takes half an hour.
-    hemiola   the run above, which takes about half an hour.
-    torchrun  half an hour of torchrun's elastic DDP, on the same machines and under the same
-              preemptions. It sends bf16, has short timeouts, and saves after every step. It gets
-              what it needs: no NAT, a shared disk, and batches that are split by speed. Its
-              rendezvous is not killed, and no bad machine joins.
+As on GPUs, each process needs 30 s more for its first micro-batch. The fastest machine once hangs
+in every micro-batch, and is replaced only after five minutes. Later all rented machines lose their
+power at once.
+
+    solo         `python train.py`, for the bits that the job must end with. It takes half an hour.
+    hemiola      the run above, which takes almost an hour.
+    torchrun     half an hour of torchrun's elastic DDP, on the same machines and under the same
+                 faults. It sends bf16, has short timeouts, and saves after every step. It gets what
+                 it needs: no NAT, a shared disk, and batches that are split by speed. Its
+                 rendezvous is not killed, and no bad machine joins.
+    preemptions  Hemiola without the troubles of GPUs, as release 0.4 was measured.
 
 The links have no added latency. A machine's time counts from when its first process has loaded the
-model, and is weighted by its quota. (torchrun starts that process only once it admits the machine,
+model until it is lost or hangs, and is weighted by its quota. (torchrun starts that process only once it admits the machine,
 so its wait does not count, and Hemiola's does.) The *useful* share of that time is spent on steps
 that count, each at the cost of the system's own undisturbed step. The *computing* share has only
 the forward and backward passes of those steps, and so compares the two systems.
@@ -69,7 +74,7 @@ class Place(NamedTuple):
 PLACES = {"desk": Place(0.45, 1000), "large": Place(0.7, 1000), "medium": Place(0.35, 500, True),
           "small": Place(0.3, 300, True), "home": Place(0.2, 5, True), "stale": Place(0.2, 1000)}
 RENTED = ["large", "medium", "small"]
-PLANNED_SECONDS_PER_STEP = 14  # places the faults, and ends torchrun's run
+WARM_UP_SECONDS, HUNG_SECONDS, REPLACEMENT_SECONDS = 30, 300, 10
 RESULTS = ROOT / "bench-results/hard_run"
 JOB = Path(__file__).with_name("hard_run_job")
 PORT = 7070
@@ -79,9 +84,13 @@ class Fleet:
     """The machines of one run. A subclass starts its system on them."""
 
     has_nat: bool
+    is_like_gpus = True
 
     def __init__(self, folder: Path, steps: int, network: Network, quotas: Quotas) -> None:
         self.folder, self.steps, self._network, self._quotas = folder, steps, network, quotas
+        # The solo run's CPU time places the faults, so that a faster computer meets them all too.
+        self.planned = sum(sum(event.get("computed", []))
+                           for event in lines_of(folder.parent / "solo/events.jsonl"))
         self.machines: dict[str, Machine] = {}  # by place
         self.lost_at: dict[str, float] = {}  # by name
         self.main: subprocess.Popen | None = None  # whose end is the job's
@@ -89,7 +98,9 @@ class Fleet:
         self._began = time.monotonic()
         self._plan: list[tuple[float, int, Callable[[], None]]] = []
         self._order = itertools.count()
-        self._environment = environment_for(folder) | {"HEMIOLA_TOKEN": secrets.token_hex()}
+        self._environment = environment_for(folder) | {
+            "HEMIOLA_TOKEN": secrets.token_hex(),
+            "WARM_UP_SECONDS": str(WARM_UP_SECONDS * self.is_like_gpus)}
 
     def boot(self, place: str, has_job: bool) -> None:
         name = f"{place}{next(self._numbers[place])}" if place in RENTED else place
@@ -120,19 +131,41 @@ class Fleet:
 
     def preempt(self, place: str) -> None:
         machine = self.machines.pop(place)
-        self.lost_at[machine.name] = time.monotonic()
+        self.lost_at.setdefault(machine.name, time.monotonic())
         machine.vanish()
         shutil.rmtree(machine.disk)
+
+    def hang(self, place: str) -> None:
+        name = self.machines[place].name
+        self.lost_at[name] = time.monotonic()
+        (self.folder / f"{name}.hangs").touch()
+
+    def plan_faults(self, limit: float) -> None:
+        schedule, seconds, losses = random.Random(0), 0.0, []
+        while (seconds := seconds + schedule.uniform(60, 120)) < limit:
+            losses.append((seconds, schedule.choice(RENTED)))
+
+        def replace_losses(place: str, since: float, at: float) -> None:
+            losses[:] = [(moment, lost) for moment, lost in losses if lost != place or not (
+                since - 2 * REPLACEMENT_SECONDS < moment < at + 2 * REPLACEMENT_SECONDS)]
+            losses.append((at, place))
+
+        if self.is_like_gpus:
+            hang_at, outage_at = 0.35 * self.planned, 0.9 * self.planned
+            self.at(hang_at, self.hang, "large")
+            replace_losses("large", hang_at, hang_at + HUNG_SECONDS)
+            for place in RENTED:
+                replace_losses(place, outage_at, outage_at)
+        for seconds, place in losses:
+            self.at(seconds, self.preempt, place)
+            self.at(seconds + REPLACEMENT_SECONDS, self.add, place)
 
     def run(self, limit: float) -> float:
         """Returns the seconds until the job has ended, or `limit`."""
         self.begin()
-        schedule, seconds = random.Random(0), 0.0
         for place in RENTED:
             self.at(0, self.add, place)
-        while (seconds := seconds + schedule.uniform(60, 120)) < limit:
-            self.at(seconds, self.preempt, place := schedule.choice(RENTED))
-            self.at(seconds + 10, self.add, place)
+        self.plan_faults(limit)
         while time.monotonic() < self._began + limit and not (
                 self.main and self.main.poll() is not None):
             if self._plan and self._plan[0][0] <= time.monotonic():
@@ -148,11 +181,10 @@ class HemiolaFleet(Fleet):
     def begin(self) -> None:
         self.boot("desk", has_job=True)
         self.launch()
-        planned = self.steps * PLANNED_SECONDS_PER_STEP
-        self.at(0.1 * planned, self.add, "home")
-        self.at(0.3 * planned, self.add_stale_machine)
-        self.at(0.6 * planned, self.kill_launcher)
-        self.at(0.6 * planned + 20, self.launch, "--resume")
+        self.at(0.1 * self.planned, self.add, "home")
+        self.at(0.3 * self.planned, self.add_stale_machine)
+        self.at(0.6 * self.planned, self.kill_launcher)
+        self.at(0.6 * self.planned + 20, self.launch, "--resume")
 
     def launch(self, *options: str) -> None:
         self.main = self.start("desk", PROGRAM, "run", f"--listen={PORT}", "--share", "--out=run",
@@ -175,6 +207,10 @@ class HemiolaFleet(Fleet):
         torch.save(tokens.roll(2 * TOKENS), path)  # the same size, from another export
         self.start("stale", PROGRAM, "join", f"{self.machines['desk'].address}:{PORT}",
                    sys.executable, "train.py", self.steps)
+
+
+class PreemptedFleet(HemiolaFleet):
+    is_like_gpus = False
 
 
 class TorchrunFleet(Fleet):
@@ -280,10 +316,11 @@ def solo(report: Report, results: Path, steps: int) -> None:
     report.log(f"solo: the model's hash is {hash_of_model(folder)}")
 
 
-def hemiola(report: Report, results: Path, steps: int) -> None:
-    with fleet_in(HemiolaFleet, results / "hemiola", steps) as fleet:
-        seconds = fleet.run(limit=3 * steps * PLANNED_SECONDS_PER_STEP)
-        report_time(report, "hemiola", fleet, seconds, ">=85")
+def hemiola(report: Report, results: Path, steps: int, name: str = "hemiola") -> None:
+    kind, budget = (HemiolaFleet, "-") if name == "hemiola" else (PreemptedFleet, ">=80")
+    with fleet_in(kind, results / name, steps) as fleet:
+        seconds = fleet.run(limit=3 * fleet.planned)
+        report_time(report, name, fleet, seconds, budget)
         if not fleet.main or fleet.main.poll() != 0:
             return report.fail(f"the job has not succeeded; see {fleet.folder}/desk.log")
     told = (fleet.folder / "desk.log").read_text().splitlines()
@@ -291,28 +328,29 @@ def hemiola(report: Report, results: Path, steps: int) -> None:
         lines = [line for line in told if words in line]
         report.log(lines[0]) if lines else report.fail(f"the launcher has not said `{words}`")
     ours = hash_of_model(fleet.machines["desk"].disk)
-    report.log(f"hemiola: the model's hash is {ours}")
-    if not (results / "solo/model.safetensors").exists():
-        report.fail("there is no solo run to compare with")
-    elif ours != hash_of_model(results / "solo"):
+    report.log(f"{name}: the model's hash is {ours}")
+    if ours != hash_of_model(results / "solo"):
         report.fail("that is not the solo run's hash")
 
 
 def torchrun(report: Report, results: Path, steps: int) -> None:
     with fleet_in(TorchrunFleet, results / "torchrun", steps) as fleet:
-        seconds = fleet.run(limit=steps * PLANNED_SECONDS_PER_STEP)
+        seconds = fleet.run(limit=1.2 * fleet.planned)
         report_time(report, "torchrun", fleet, seconds, "-")
         if fleet.main and fleet.main.poll():
             report.fail(f"torchrun has given up; see {fleet.folder}/desk.log")
 
 
 def main() -> int:
-    cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun}
+    cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun,
+             "preemptions": functools.partial(hemiola, name="preemptions")}
     args = parse_arguments(__doc__, cases, steps=130)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the machines are removed
     results = RESULTS / f"{args.steps}-steps"
     prepare_job(results, args.text, args.steps)
     report = Report(results / f"{'-'.join(args.cases)}.txt", has_budgets=True)
+    if "solo" not in args.cases and not (results / "solo/model.safetensors").exists():
+        solo(report, results, args.steps)
     for name in args.cases:
         cases[name](report, results, args.steps)
     return 0 if report.is_success else 1

@@ -12,6 +12,7 @@ import transformers
 
 MODEL = "sentence-transformers/all-MiniLM-L6-v2"
 TOKENS, PAIRS, MICRO_BATCHES = 32, 8, 16  # of a passage, of a micro-batch, of a step
+WARM_UP_SECONDS = float(os.environ.get("WARM_UP_SECONDS", 0))
 
 
 def log(kind: str, **fields: object) -> None:
@@ -34,6 +35,7 @@ class Task:
         self.scheduler = transformers.get_linear_schedule_with_warmup(
             self.optimizer, self.steps // 20, self.steps)
         self._computed: list[float] = []  # the CPU time of each micro-batch of this step
+        self._warm_up_seconds = WARM_UP_SECONDS
         log("ready")
 
     def loss(self, model: torch.nn.Module, pairs: torch.Tensor) -> torch.Tensor:
@@ -43,6 +45,10 @@ class Task:
 
     def compute(self, model: torch.nn.Module, pairs: torch.Tensor,
                 scale: float = 1) -> torch.Tensor:
+        time.sleep(self._warm_up_seconds)
+        self._warm_up_seconds = 0
+        while Path(os.environ["EVENTS"]).with_name(f"{socket.gethostname()}.hangs").exists():
+            time.sleep(60)
         began = time.thread_time()
         loss = self.loss(model, pairs)
         (scale * loss).backward()

@@ -13,6 +13,8 @@ from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import bf16_compr
 CHECKPOINT = Path(os.environ["EVENTS"]).with_name("checkpoint.pt")  # on a disk that all share
 
 task = Task()
+task.compute(task.model, task.pairs[:PAIRS])  # the warm-up would exceed the limits below
+task.optimizer.zero_grad()
 dist.init_process_group("gloo", timeout=timedelta(seconds=60))  # slow machines start later
 # Gloo notices a lost machine only by this limit, which a checkpoint must not reach.
 group = dist.new_group(timeout=timedelta(seconds=15))
