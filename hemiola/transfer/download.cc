@@ -1,7 +1,5 @@
 #include "hemiola/transfer/download.h"
 
-#include <algorithm>
-
 namespace hemiola::transfer {
 namespace {
 
@@ -29,8 +27,7 @@ bool Download::is_complete() const {
 }
 
 std::optional<Instant> Download::deadline() const {
-  if (!source_ || asked_ == received_ || std::ranges::count(wanted.holders, *source_) > 0)
-    return std::nullopt;
+  if (!source_ || asked_ == received_ || is_holder(*source_)) return std::nullopt;
   return waits_since_ + kLongestWaitForRelay;
 }
 
@@ -48,7 +45,7 @@ void Download::find_source(Outbox& out) const {
   if (source_ || is_complete()) return;
   for (const NodeId holder : wanted.holders) ask_for_listing(holder, out);
   for (const Member& relay : wanted.relays) {
-    if (std::ranges::count(wanted.holders, relay.node) == 0) ask_for_listing(relay.node, out);
+    if (!is_holder(relay.node)) ask_for_listing(relay.node, out);
   }
 }
 
@@ -57,15 +54,14 @@ uint64_t Download::bytes_required_of(NodeId source) const {
 }
 
 void Download::ask_for_listing(NodeId node, Outbox& out) const {
-  const bool is_holder = std::ranges::count(wanted.holders, node) > 0;
   const bool is_relay = has_race() && std::ranges::count(wanted.relays, node, &Member::node) > 0;
-  if ((!is_holder && !is_relay) || node == kCurrentLeader) return;
+  if ((!is_holder(node) && !is_relay) || node == kCurrentLeader) return;
   out.send(node, Kind::ask_snapshot,
            encode(Request{.download = number_,
                           .name = wanted.name,
                           .id = wanted.id,
                           .offset = bytes_required_of(node),
-                          .waits_before = is_holder ? wanted.waits_before : kWaitsForEver,
+                          .waits_before = is_holder(node) ? wanted.waits_before : kWaitsForEver,
                           .is_race = has_race()}));
 }
 
@@ -83,6 +79,15 @@ void Download::on_answer(NodeId from, Answer answer, Outbox& out) {
   if (has_race() && !is_of_this_race) return;
   source_ = from;
   asked_ = received_;
+  next_race_ = has_race() && is_holder(from) ? offset_of_next_race() : size_;
+}
+
+// Nodes race at different offsets, because two that both stop for a race do not get ahead.
+uint64_t Download::offset_of_next_race() const {
+  const auto rank = static_cast<uint64_t>(std::ranges::count_if(
+      wanted.relays, [&](const Member& relay) { return relay.node < self_; }));
+  const uint64_t offset = 2 * received_ + (kLeastChunksInFlight + 2 * rank) * chunk_bytes_;
+  return offset < size_ / 2 ? offset : size_;
 }
 
 void Download::begin(Snapshot listing) {
@@ -110,7 +115,8 @@ void Download::on_range(NodeId from, uint64_t offset, const Bytes& bytes, Instan
 
 void Download::ask_for_ranges(Instant now, Outbox& out) {
   if (asked_ == received_) waits_since_ = now;
-  while (source_ && !is_complete() && asked_ < size_ &&
+  if (source_ && !is_complete() && received_ >= next_race_) on_link_lost(*source_, out);
+  while (source_ && !is_complete() && asked_ < next_race_ &&
          asked_ + chunk_bytes_ <= taken_ + window_.bytes()) {
     const auto size = static_cast<uint32_t>(std::min<uint64_t>(chunk_bytes_, size_ - asked_));
     out.send(*source_, Kind::ask_snapshot,

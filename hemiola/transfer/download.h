@@ -5,11 +5,14 @@
 //      snapshot crosses a slow link once, however many nodes behind it want it.
 //   3. It asks its source for a window of ranges at a time. When the source is lost or refuses, or
 //      is a relay that has stalled, a new race begins, and the winner continues at the same offset.
+//   4. A holder may have won only because no relay was ready, so it has to race again each time
+//      that the bytes have doubled.
 //
 // Sources form no cycle: a relay answers only once it is ahead, unless it has the lower id and the
 // download has no bytes yet.
 #pragma once
 
+#include <algorithm>
 #include <utility>
 
 #include "hemiola/core/window.h"
@@ -49,6 +52,8 @@ class Download {
 
  private:
   bool has_race() const { return size_ > chunk_bytes_ && !wanted.relays.empty(); }
+  bool is_holder(NodeId node) const { return std::ranges::count(wanted.holders, node) > 0; }
+  uint64_t offset_of_next_race() const;
   uint64_t bytes_required_of(NodeId source) const;
   void ask_for_listing(NodeId node, Outbox& out) const;
   void begin(Snapshot listing);
@@ -63,6 +68,7 @@ class Download {
   Window window_;
   Instant waits_since_;                           // for the next range
   uint64_t size_ = 0, taken_, received_, asked_;  // taken_ <= received_ <= asked_
+  uint64_t next_race_ = 0;                        // an offset, or size_
   std::shared_ptr<std::byte[]> memory_;
   std::vector<Bytes> chunks_;  // from taken_ to received_
 };

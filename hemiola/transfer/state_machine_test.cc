@@ -155,6 +155,28 @@ TEST(Transfer, A_relay_is_abandoned_if_it_hangs_but_not_if_it_is_slow) {
   }
 }
 
+TEST(Transfer, A_snapshot_leaves_a_slow_holder_once_even_if_the_relays_are_reached_late) {
+  const Snapshot original{
+      1, "", {Part::in_memory("part", {Bytes::copy_of(std::string(800'000, 'x'))})}};
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    Random random(seed);
+    sim::WorldOptions options{.seed = seed};
+    options.network.access = {{{NodeId{0}}, 1e6, 1e6, seconds(random.uniform(0.0001, 0.01))}};
+    for (NodeId one{1}; one.value < 4; ++one.value) {
+      for (NodeId other{1}; other.value < one.value; ++other.value)
+        options.faults.push_back(sim::drop_link({}, one, other, seconds(random.uniform(0, 0.1))));
+    }
+    TransferNodes nodes(4, options, {.chunk_bytes = 4000});
+    nodes.machines[0]->hold("it", original);
+    ASSERT_TRUE(nodes.run([&](uint32_t rank, WorkerPort& port) {
+      if (rank == 0) return;
+      port.sleep(seconds(random.uniform(0, 0.02)));
+      fetch(port, {"it", 1, {NodeId{0}}, nodes.membership.members}, Fetch::Into::memory);
+    }));
+    EXPECT_LT(nodes.world.counters(NodeId{0}).bytes_sent, original.size() * 3 / 2) << seed;
+  }
+}
+
 TEST(Transfer, Two_nodes_with_only_a_part_of_a_snapshot_do_not_wait_for_each_other) {
   TransferNodes nodes(2);
   for (StateMachine* machine : nodes.machines)
