@@ -89,6 +89,7 @@ class Coordinator {
   bool has_node_to_admit() const { return planner_.has_node_to_admit(); }
   bool has_waiting_node() const { return planner_.has_node_to_admit(true); }
   bool is_admitting() const { return planner_.is_admitting(); }
+  bool awaits_store() const { return planner_.is_pending(); }
   void admit(Instant now, Outbox& out);
 
   void note_training(uint32_t pass) { work_.note_training(pass); }  // before on_plan()

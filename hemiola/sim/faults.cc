@@ -34,8 +34,8 @@ Fault slow(Instant at, NodeId node, Duration span, double factor) {
 }
 Fault kill(Instant at, NodeId node) { return {Fault::Kind::kill, at, node, node}; }
 Fault restart(Instant at, NodeId node) { return {Fault::Kind::restart, at, node, node}; }
-Fault store_outage(Instant at, Duration span) {
-  return {Fault::Kind::store_outage, at, NodeId{0}, NodeId{0}, span};
+Fault store_outage(Instant at, Duration span, Duration unnoticed) {
+  return {Fault::Kind::store_outage, at, NodeId{0}, NodeId{0}, span, unnoticed};
 }
 
 Fault cut_from_store(Instant at, NodeId node, Duration span) {

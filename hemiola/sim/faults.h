@@ -32,7 +32,7 @@ struct Fault {
   NodeId a;    // the node, or the sending end of a link
   NodeId b;    // the other end
   Duration span{};
-  Duration extra{};    // clog: added to the latency
+  Duration extra{};    // clog: added to the latency; store_outage: `unnoticed`
   double factor = 1;   // slow: work takes this many times as long
   bool reset = false;  // drop_link: to each end it looks as if the other had closed the connection
 };
@@ -58,8 +58,9 @@ Fault restart(Instant at, NodeId node);
 // that `b` sends to `a` are lost, and a new connection has to wait, because `b` considers the old
 // one still open. Unlike after drop_link(), the nodes must reconnect by themselves.
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
-// The membership store does not answer during the span, and proposals are lost.
-Fault store_outage(Instant at, Duration span);
+// The membership store does not answer during the span, and proposals are lost. Nodes get
+// StoreLost once `unnoticed` has passed, which must be shorter.
+Fault store_outage(Instant at, Duration span, Duration unnoticed = {});
 // Likewise for one node, which the store does not hear either.
 Fault cut_from_store(Instant at, NodeId node, Duration span);
 

@@ -295,7 +295,7 @@ class World {
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Membership stored_;                             // in the membership store
-  Instant store_outage_until_;
+  Instant store_outage_until_, store_outage_noticed_at_;
   std::optional<Instant> minority_since_;  // its first proposal under `stored_`
   Outbox out_;
   uint64_t events_ = 0;

@@ -278,8 +278,9 @@ void World::apply(const Fault& fault) {
       return;
     case Fault::Kind::store_outage:
       store_outage_until_ = std::max(store_outage_until_, end);
+      store_outage_noticed_at_ = now_ + fault.extra;
       for (NodeId id{0}; id.value < nodes_.size(); ++id.value) {
-        if (!gone(id)) push(now_, {.type = EventType::store_lost, .node = id});
+        if (!gone(id)) push(store_outage_noticed_at_, {.type = EventType::store_lost, .node = id});
       }
       return push(end, {.type = EventType::ask_store});
     case Fault::Kind::cut_from_store:

@@ -334,7 +334,7 @@ void World::ask_store(const Record& record) {
     return;
   }
   if (is_unavailable || now_ < node(record.node).cut_from_store_until) {
-    push(now_ + options_.network.detection_delay,
+    push(std::max(now_ + options_.network.detection_delay, store_outage_noticed_at_),
          {.type = EventType::store_lost, .node = record.node});
     return;
   }

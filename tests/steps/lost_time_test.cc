@@ -223,7 +223,7 @@ TEST(LostTime, A_silent_machine_costs_exact_steps_about_three_seconds) {
 TEST(LostTime, A_node_is_not_charged_for_the_time_in_which_the_launcher_could_not_remove_it) {
   UnequalFleet::run(job_of(3, 1), [](UnequalFleet& fleet) {
     fleet.steps_in(30);
-    fleet.lose_store(seconds(200));
+    fleet.lose_store(seconds(200), /*unnoticed=*/seconds(40));
     fleet.lose(2);
     fleet.steps_in(210);
     fleet.add(2);

@@ -66,7 +66,9 @@ class UnequalFleet {
   void ask_to_leave(size_t machine);
   void set_bandwidth(size_t machine, double bytes_per_second);
   void cut_off(size_t machine, Duration span);  // it is silent, and continues afterwards
-  void lose_store(Duration span) { world_->inject(sim::store_outage(world_->now(), span)); }
+  void lose_store(Duration span, Duration unnoticed = {}) {
+    world_->inject(sim::store_outage(world_->now(), span, unnoticed));
+  }
   void slow_down(size_t machine, double factor, Duration span);
 
   Instant now() const { return world_->now(); }
