@@ -48,6 +48,8 @@ epochs = 4
 
 # With these stalls, a run lasts about as long on a fast machine as on a slow one.
 STALL_1MS = ["--stall-chance=1", "--stall=1ms"]
+# Under `rotate` a node may end without rows, and then writes no shard.
+EVERY_NODE_HAS_ROWS = ["sync.scheme=bsp", "sync.placement=static"]
 
 # The option with which a run records its events for Hemiola.events().
 EVENTS_FILE = "events.jsonl"

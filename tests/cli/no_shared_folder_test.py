@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import pytest
-from conftest import free_port, kill_and_wait, task_environment, wait_until
+from conftest import EVERY_NODE_HAS_ROWS, free_port, kill_and_wait, task_environment, wait_until
 
 JOB = """
 [data]
@@ -79,7 +79,7 @@ def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, clu
     cluster.finish(nodes[:2])
     assert not list((hemiola.folder / "1").glob("**/*.safetensors"))
     assert json.loads((run / "summary.json").read_text())["membership_changes"] > 0
-    cluster.start("--resume", "train.epochs=63")
+    cluster.start("--resume", "train.epochs=63", *EVERY_NODE_HAS_ROWS)
     cluster.finish()
     assert len(list((run / "model").glob("factors.*.safetensors"))) == 3
     assert not list((hemiola.folder / "1").glob("**/*.safetensors")), "a download was left behind"

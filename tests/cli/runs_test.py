@@ -88,9 +88,8 @@ def test_the_processes_of_each_launched_job_agree_on_one_run_folder(hemiola):
     jobs = [[start_rank(hemiola, rank, port, "--quiet") for port in ports] for rank in (1, 0)]
     wait_for_success([p for processes in jobs for p in processes])
     for number in "123":
-        model = hemiola.folder / "runs/job" / number / "model"
-        assert sorted(p.name for p in model.iterdir()) == [
-            "factors.0.safetensors", "factors.1.safetensors", "known.txt", "manifest.json"]
+        assert hemiola.summary(f"runs/job/{number}")["nodes"] == 2
+        assert hemiola.run("inspect", f"runs/job/{number}/model").returncode == 0
     assert not (hemiola.folder / "runs/job/4").exists()
     # Only the first task is told which run to resume.
     port = free_port()

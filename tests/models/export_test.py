@@ -11,7 +11,7 @@ import struct
 
 import pytest
 
-from conftest import EVENTS
+from conftest import EVENTS, EVERY_NODE_HAS_ROWS
 from model_files import (ITEMS, USERS, COLUMNS, damage_values, export, largest_shard, model_rows,
                          read_safetensors, rows_of, train_small)
 
@@ -60,9 +60,9 @@ def test_no_model_is_saved_if_saving_is_switched_off(hemiola):
 
 
 def test_a_run_that_resumes_with_fewer_nodes_removes_the_old_shards(hemiola):
-    hemiola.train("--nodes", "3")
+    hemiola.train("--nodes", "3", *EVERY_NODE_HAS_ROWS)
     (hemiola.run_folder() / "model/mine.txt").write_text("kept")
-    hemiola.train("--nodes", "2", "train.epochs=5", "--resume")
+    hemiola.train("--nodes", "2", "train.epochs=5", "--resume", *EVERY_NODE_HAS_ROWS)
     assert sorted(p.name for p in (hemiola.folder / "runs/job/1/model").iterdir()) == [
         "factors.0.safetensors", "factors.1.safetensors", "known.txt", "manifest.json", "mine.txt"]
 

@@ -154,7 +154,8 @@ TEST(LocalSteps, A_job_resumes_under_another_scheme_and_on_fewer_nodes) {
 
 TEST(LocalSteps, A_periodic_checkpoint_needs_no_mean_and_can_be_resumed) {
   const TempFolder folder;
-  Config config = config_of({.scheme = "gossip"}, 2);
+  // Without exchanges, whose phase alone would change the time by up to a second.
+  Config config = config_of({.scheme = "gossip(1000)"}, 2);
   config.simulation.bytes_per_second = 400'000;  // a mean takes a second
   config.writes_files = config.simulation.checkpoints = true;
   std::vector<std::string> checkpoints;
