@@ -6,6 +6,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola::transfer {
 namespace {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/core/error_of.h"
 #include "hemiola/runtime/files/checkpoint_restore.h"
 #include "hemiola/unstable/core/hash.h"
 
