@@ -23,10 +23,11 @@ power at once.
     preemptions  Hemiola without the troubles of GPUs, as release 0.4 was measured.
 
 The links have no added latency. A machine's time counts from when its first process has loaded the
-model until it is lost or hangs, and is weighted by its quota. (torchrun starts that process only once it admits the machine,
-so its wait does not count, and Hemiola's does.) The *useful* share of that time is spent on steps
-that count, each at the cost of the system's own undisturbed step. The *computing* share has only
-the forward and backward passes of those steps, and so compares the two systems.
+model until it is lost or hangs, and is weighted by its quota. (torchrun starts that process only
+once it admits the machine, so its wait does not count, and Hemiola's does.) The *useful* share of
+that time is spent on steps that count, each at the cost of the system's own undisturbed step. The
+*computing* share has only the forward and backward passes of those steps, and so compares the two
+systems.
 
 It needs root, iproute2, nftables, 12 GB of memory and, except for `solo`, two idle cores. The logs
 go to bench-results/hard_run/. The exit code is 1 if the run has failed or missed its budget.

@@ -952,7 +952,10 @@ def test_the_end_is_repeated_if_the_last_checkpoint_is_lost_with_its_collector(n
     leader.shell("umount runs/.joined/*/checkpoints")
     # The news that its process has ended is queued behind a part of the upload.
     wait_until(lambda: not collector.processes("python"))
-    received = lambda: sum(path.stat().st_size for path in fleet.run.glob("checkpoints/.*/*"))
+
+    def received():
+        return sum(path.stat().st_size for path in fleet.run.glob("checkpoints/.*/*"))
+
     goal = received() + 1_500_000
     fleet.wait_until(lambda: received() > goal)
     collector.vanish()
