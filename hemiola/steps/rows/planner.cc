@@ -103,8 +103,7 @@ void RowPlanner::adapt_rounds(Instant now) {
   const Duration step = now - round_began_;
   const Duration cost = std::min(round_ended_ - round_began_, step - step_without_copies_);
   const double took = std::max(cost.seconds(), 1e-6);
-  const double wanted =
-      std::max(kShareOfTime * step.seconds(), shortest_round_.seconds());
+  const double wanted = std::max(kShareOfTime * step.seconds(), shortest_round_.seconds());
   round_bytes_ *= std::min(wanted / took, 2.0);
   const bool is_urgent = count_lacking(fleet_, plan_.holders, 1) > 0;
   next_round_ = is_urgent ? now : round_began_ + seconds(took / kShareOfTime);
