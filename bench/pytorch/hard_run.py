@@ -188,8 +188,9 @@ class HemiolaFleet(Fleet):
         self.at(0.6 * self.planned + 20, self.launch, "--resume")
 
     def launch(self, *options: str) -> None:
-        self.main = self.start("desk", PROGRAM, "run", f"--listen={PORT}", "--share", "--out=run",
-                               *options, sys.executable, "train.py", self.steps)
+        # The folder is in bench-results/, which git ignores, and so would --share.
+        self.main = self.start("desk", PROGRAM, "run", f"--listen={PORT}", "--share", "--include=.",
+                               "--out=run", *options, sys.executable, "train.py", self.steps)
 
     def kill_launcher(self) -> None:
         assert self.main
