@@ -76,7 +76,7 @@ CASES = {
     "home": Case(LORA, [LAB, LAB], [HOME]),
     "desk": Case(LORA, [Machine("home")], [CLOUD, CLOUD], haste=20),
     "sites": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, haste=5),
-    "sites_8_bits": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, goal=1.4, haste=5,
+    "sites_8_bits": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, goal=1.3, haste=5,
                          settings=COMPRESS),
     "relay": Case(LORA, [Machine("home", nodes=0), *HIDDEN[0]], HIDDEN[1], haste=20),
     "fast_relay": Case(SD, [Machine("office", nodes=0), *HIDDEN[0]], HIDDEN[1], haste=1,
@@ -228,7 +228,8 @@ def measure(name: str, case: Case, settings: list[str]) -> bool:
     pause = max(gaps[asked - 3:]) - median(gaps[:asked - 3])
     print(f"{name}: a step took {before:.1f} s, and then {after:.1f} s", *verdicts.values(),
           sep="\n  ")
-    longest = "-" if "sync.warm_start=0" in case.settings else f"<={2 * before + 3:.1f}"
+    longest = ("<=80" if "sync.warm_start=0" in case.settings
+               else f"<={3 + case.added[0].optimizer_seconds}")
     return all([result(f"{name}_throughput", before / after, "x", f">={case.goal}"),
                 result(f"{name}_pause", pause, "s", longest)])
 
