@@ -5,8 +5,8 @@ import signal
 
 import pytest
 
-from conftest import (STALL_1MS, alive, descendants, free_port, kill_and_wait, nodes_of,
-                      task_environment, wait_until)
+from conftest import (EVERY_NODE_HAS_ROWS, STALL_1MS, alive, descendants, free_port, kill_and_wait,
+                      nodes_of, task_environment, wait_until)
 
 # With these settings, runs with the same seed give bit-identical results.
 EXACT = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
@@ -85,9 +85,13 @@ def wait_for_success(processes):
 
 def test_the_processes_of_each_launched_job_agree_on_one_run_folder(hemiola):
     ports = [free_port() for _ in range(3)]
-    jobs = [[start_rank(hemiola, rank, port, "--quiet") for port in ports] for rank in (1, 0)]
+    jobs = [[start_rank(hemiola, rank, port, "--quiet", *EVERY_NODE_HAS_ROWS) for port in ports]
+            for rank in (1, 0)]
     wait_for_success([p for processes in jobs for p in processes])
     for number in "123":
+        model = hemiola.folder / "runs/job" / number / "model"
+        assert sorted(p.name for p in model.iterdir()) == [
+            "factors.0.safetensors", "factors.1.safetensors", "known.txt", "manifest.json"]
         assert hemiola.summary(f"runs/job/{number}")["nodes"] == 2
         assert hemiola.run("inspect", f"runs/job/{number}/model").returncode == 0
     assert not (hemiola.folder / "runs/job/4").exists()
