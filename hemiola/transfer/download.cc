@@ -115,7 +115,7 @@ void Download::on_range(NodeId from, uint64_t offset, const Bytes& bytes, Instan
 
 void Download::ask_for_ranges(Instant now, Outbox& out) {
   if (asked_ == received_) waits_since_ = now;
-  if (source_ && !is_complete() && received_ >= next_race_) on_link_lost(*source_, out);
+  if (source_ && !is_complete() && received_ >= next_race_) change_source(out);
   while (source_ && !is_complete() && asked_ < next_race_ &&
          asked_ + chunk_bytes_ <= taken_ + window_.bytes()) {
     const auto size = static_cast<uint32_t>(std::min<uint64_t>(chunk_bytes_, size_ - asked_));
@@ -128,12 +128,15 @@ void Download::ask_for_ranges(Instant now, Outbox& out) {
 
 // Requests and answers may have been lost without a PeerLost.
 void Download::on_link_up(NodeId peer, Outbox& out) {
-  if (source_ == peer) return on_link_lost(peer, out);
+  if (source_ == peer) return change_source(out);
   if (!source_ && !is_complete()) ask_for_listing(peer, out);
 }
 
 void Download::on_link_lost(NodeId peer, Outbox& out) {
-  if (source_ != peer) return;
+  if (source_ == peer) change_source(out);
+}
+
+void Download::change_source(Outbox& out) {
   source_.reset();
   find_source(out);
 }
@@ -141,7 +144,7 @@ void Download::on_link_lost(NodeId peer, Outbox& out) {
 void Download::give_up_on(NodeId node, std::string why, Outbox& out) {
   if (std::erase(wanted.holders, node) > 0) failure_ = std::move(why);
   std::erase_if(wanted.relays, [&](const Member& relay) { return relay.node == node; });
-  on_link_lost(node, out);
+  if (source_ == node) change_source(out);
 }
 
 void Download::give_up_on_stalled_relay(Instant now, Outbox& out) {

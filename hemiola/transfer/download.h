@@ -56,6 +56,7 @@ class Download {
   uint64_t offset_of_next_race() const;
   uint64_t bytes_required_of(NodeId source) const;
   void ask_for_listing(NodeId node, Outbox& out) const;
+  void change_source(Outbox& out);
   void begin(Snapshot listing);
 
   const NodeId self_;
