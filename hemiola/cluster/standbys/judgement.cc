@@ -65,6 +65,7 @@ class Judge {
   std::vector<Verdict> verdicts() && {
     const bool has_trial =
         std::ranges::any_of(present_, [&](size_t m) { return machine(m).role == Role::on_trial; });
+    if (judge_transfers()) return std::move(verdicts_);
     if (has_trial && !judge_replays() && fleet_.step > 0) judge_trial();
     const bool is_settled = !has_trial && fleet_.step > 0 && judge_members();
     judge_standbys(is_settled && !fleet_.is_overdue, !has_trial && !fleet_.is_overdue);
@@ -142,6 +143,12 @@ class Judge {
     return std::max(model(set) + unexplained_, std::isinf(before) ? 0 : before);
   }
 
+  // Whether the link of `m` would be hopeless beside the `others`, if they shared evenly the `work`
+  // of a step, in seconds of one node.
+  bool is_outrun(size_t m, const Set& others, double work) const {
+    return link_time(with(others, m), m).total() * nodes_in(others) >= work;
+  }
+
   // ---- The search for a better set
 
   // Leaves out the machines that are worst in one respect, for as long as that helps. Removing one
@@ -209,6 +216,33 @@ class Judge {
     verdict.outcome = verdict.override == Override::none ? Outcome::waits : Outcome::takes_part;
     if (verdict.outcome == Outcome::waits) std::erase(staying, m);
     verdicts_[m] = verdict;
+  }
+
+  // Nobody can join while a late member fetches the state, which may take many steps. It therefore
+  // gives way to standbys that would have been tried before it, had they come together. Returns
+  // true if there is such a member.
+  bool judge_transfers() {
+    Set members = present_;
+    std::erase_if(members, [&](size_t m) { return machine(m).is_fetching; });
+    if (members.empty()) return false;
+    for (const size_t m : present_) {
+      if (contains(members, m) || !can_go(m, present_)) continue;
+      const double work = std::max(machine(m).step_without, model(members)) * nodes_in(members);
+      Set invited = members;
+      for (size_t other = present_.size(); other < fleet_.machines.size(); ++other) {
+        if (!machine(other).has_failed_trial && !is_outrun(other, with(invited, m), work))
+          invited = with(invited, other);
+      }
+      if (invited == members || !is_outrun(m, invited, work)) continue;
+      for (const size_t other : invited) {
+        if (!contains(members, other) && !machine(other).link)
+          return verdicts_[other] = {Outcome::needs_link}, true;
+      }
+      verdicts_[m] = {Outcome::waits, cause_of(m, invited), Override::none,
+                      link_time(with(invited, m), m).total(), work / nodes_in(invited)};
+      return true;
+    }
+    return false;
   }
 
   // A late member that replays a step more slowly than the others take one can never catch up.
@@ -334,13 +368,6 @@ class Judge {
                   [&](const Set& set) { return model(set); });
   }
 
-  // Whether the link of `m` would be hopeless if the `invited` were as fast as the members. It is
-  // then judged after them, because its trial would also hold up theirs.
-  bool is_outrun(size_t m, const Set& invited) const {
-    return link_time(with(invited, m), m).total() * nodes_in(invited) >=
-           fleet_.step * nodes_in(present_);
-  }
-
   // As in the ski-rental problem, a long pause is risked once waiting may have cost as much.
   bool is_worth_its_pause(const Machine& standby) const {
     return pause_for(fleet_, standby) <= kHarmlessPauseSeconds + standby.missed_seconds;
@@ -380,7 +407,9 @@ class Judge {
                             : is_worth_its_pause(standby) ? Cause::none
                                                           : Cause::transfer;
         const bool is_tried = cause == Cause::none;
-        if (is_tried && invited != present_ && is_outrun(m, invited)) continue;
+        // It is judged after those who may make it useless, because its trial would hold up theirs.
+        const double work = fleet_.step * nodes_in(present_);
+        if (is_tried && invited != present_ && is_outrun(m, invited, work)) continue;
         if (is_tried) invited = with(invited, m);
         verdicts_[m] = {is_tried ? Outcome::takes_part : Outcome::waits, cause, Override::none,
                         step, usual_of(fleet_.steps)};

@@ -126,7 +126,7 @@ void Standbys::on_step(StepSample step, Instant now) {
   meter_.on_step(step, now);
   steps_ += step.has_ended ? step.fraction : 0;
   last_step_at_ = now;
-  if (std::exchange(kind_, step.work.kind) == step.work.kind) return;
+  if (std::exchange(work_, step.work).kind == step.work.kind) return;
   precedents_.clear();
   for (auto& [id, record] : records_) {  // the warm start is over
     Machine& machine = record.machine;
@@ -137,11 +137,16 @@ void Standbys::on_step(StepSample step, Instant now) {
   }
 }
 
-void Standbys::note_replays(const CatchUp& catch_up) {
-  for (auto& [id, record] : records_) record.machine.replay_seconds = 0;
-  for (const auto& [rank, time] : catch_up.replay_seconds) {
-    Machine& machine = records_[membership_.members.at(rank.value).domain.machine].machine;
-    machine.replay_seconds = std::max(machine.replay_seconds, time);
+void Standbys::note_late_members(const CatchUp& catch_up) {
+  for (auto& [id, record] : records_) {
+    record.machine.is_fetching = catch_up.has_late_members && record.machine.role != Role::standby;
+    record.machine.replay_seconds = 0;
+  }
+  for (NodeId rank{0}; rank.value < membership_.nodes(); ++rank.value) {
+    Machine& machine = records_[membership_.members[rank.value].domain.machine].machine;
+    machine.is_fetching = machine.is_fetching && catch_up.without_model.contains(rank);
+    if (const auto time = catch_up.replay_seconds.find(rank); time != catch_up.replay_seconds.end())
+      machine.replay_seconds = std::max(machine.replay_seconds, time->second);
   }
 }
 
@@ -326,8 +331,9 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
   if (!is_judging_) return {};
   const std::vector<MachineId> ids = take_census(joining, leaving);
   if (ids.size() < 2) return {};
-  note_replays(catch_up);
-  Fleet fleet{.min_nodes = min_nodes,
+  note_late_members(catch_up);
+  Fleet fleet{.work = work_,
+              .min_nodes = min_nodes,
               .reason_for_min_nodes = state.nodes_for_tables > options_.min_nodes
                                           ? Override::memory
                                           : Override::min_nodes,

@@ -95,7 +95,7 @@ class Standbys {
   // The machines that are there, in the order of Fleet::machines.
   std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
                                      const std::set<NodeId>& leaving);
-  void note_replays(const CatchUp& catch_up);
+  void note_late_members(const CatchUp& catch_up);
   Record& note(NodeId node, const Member& member);
   void take_measurements(const Pace& pace, Instant now);
   // Returns true if a verdict needs one.
@@ -119,7 +119,7 @@ class Standbys {
   std::map<MachineId, Precedent> precedents_;
   PaceMeter meter_;
   double steps_ = 0;  // under all memberships
-  StepWork::Kind kind_{};
+  StepWork work_;     // of the latest step
   std::optional<Instant> last_step_at_;
   bool is_judging_ = false;
   std::optional<Probe> probe_;
