@@ -88,9 +88,7 @@ void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Out
                      now + kWaitToReportLoadFailure};
     return report_load_failure(now, out);
   }
-  // A program that has compiled in its warm-up may do so again, for a micro-batch of a new shape.
-  if (options_.has_steps)
-    hang_detector_.limits.allow_for(WorkerSample::State::micro_batch, now - joining_.waiting_since);
+  if (options_.has_steps) hang_detector_.limits.allow_for_warm_up(now - joining_.waiting_since);
   const Duration took = options_.age_of_process + (now - joining_.waiting_since);
   joining_.waits_for_others = wait_for_others(took, prepared.least_wait_for_others);
   const bool reaches_leader = coordinates() || connections_.is_connected(leader());

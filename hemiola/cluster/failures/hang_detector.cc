@@ -35,6 +35,10 @@ void HangLimits::allow_for(WorkerSample::State work, Duration took) {
   raise_limit(measured, work, Duration{kFactor * took.ns});
 }
 
+void HangLimits::allow_for_warm_up(Duration took) {
+  raise_limit(measured, WorkerSample::State::micro_batch, took + took);
+}
+
 Duration HangDetector::limit_of(const Worker& worker) const {
   const auto kind = static_cast<size_t>(worker.sample.state);
   if (kind >= limits.measured.size() || limits.measured[kind] == 0) return options_.hang_limit;

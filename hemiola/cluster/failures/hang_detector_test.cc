@@ -49,11 +49,11 @@ TEST_F(HangDetectorTest,
   EXPECT_EQ(action_, Action::none);
 }
 
-TEST_F(HangDetectorTest, A_micro_batch_may_take_five_times_as_long_as_a_warm_up) {
+TEST_F(HangDetectorTest, A_micro_batch_may_take_twice_as_long_as_a_warm_up) {
   worker_.state = WorkerSample::State::micro_batch;
-  detector_.limits.allow_for(worker_.state, seconds(120));
-  stall(599, kWaiting);
-  EXPECT_EQ(action_, Action::none);
+  detector_.limits.allow_for_warm_up(seconds(120));
+  EXPECT_EQ(stall(240, kWaiting), (Seconds{60, 240}));
+  EXPECT_EQ(action_, Action::leave);
 }
 
 TEST_F(HangDetectorTest, Nodes_that_hang_together_do_not_double_each_others_limit) {
