@@ -55,6 +55,7 @@ void Accounts::on_membership(const Membership& membership, Instant now) {
     account = {.balance = account.balance,
                .has_ever_worked = account.has_ever_worked,
                .slowdowns = account.slowdowns,
+               .silences = account.silences,
                .instance = instance,
                .best_balance = account.balance};
   }
@@ -94,7 +95,8 @@ std::vector<size_t> Accounts::awaited(std::span<const std::optional<Activities>>
   return those_with(kBusy);
 }
 
-void Accounts::on_tick(std::span<const std::optional<Activities>> members, Duration passed) {
+void Accounts::on_tick(std::span<const std::optional<Activities>> members, Duration passed,
+                       Duration patience) {
   if (members.size() != members_.size()) return;
   Activities job = 0;
   double waiting = 0;
@@ -115,6 +117,7 @@ void Accounts::on_tick(std::span<const std::optional<Activities>> members, Durat
   }
   for (const Key& key : charged) {
     Account& account = accounts_[key];
+    if (cause == Cost::silence && (account.silences += cost) <= patience.seconds()) continue;
     account.balance -= cost / static_cast<double>(charged.size());
     account.longest_stall = std::max(account.longest_stall, account.stall += cost);
     // The pause that follows a removal is the smaller part of its cost.

@@ -52,8 +52,10 @@ class Accounts {
   void on_membership(const Membership& membership, Instant now);
   // Until this is called, all members have equal shares.
   void on_step(const StepSample& step);
-  // `members` is by rank, and empty for one that is silent.
-  void on_tick(std::span<const std::optional<Activities>> members, Duration passed);
+  // `members` is by rank, and empty for one that is silent. The job chooses to wait for such a
+  // node for its `patience`, which is long if processes start slowly, so that much is free once.
+  void on_tick(std::span<const std::optional<Activities>> members, Duration passed,
+               Duration patience);
   // Its work for the whole job has hung. A leader must call this for itself before its last
   // heartbeat, because its successor has not counted that time.
   void charge_service(uint64_t machine, NodeId node);
@@ -78,6 +80,7 @@ class Accounts {
     Cost cause = Cost::change;
     bool has_ever_worked = false;
     double slowdowns = 0;  // what it has been charged for them
+    double silences = 0;   // for how long the job has waited in them
     std::optional<Instant> left_at = {};
     // Of its latest process.
     uint64_t instance = 0;

@@ -6,22 +6,31 @@
 namespace hemiola {
 namespace {
 
-// Node 1 keeps node 0 waiting for so long, and is then removed.
-double wait_after_silence_of(double length) {
-  const Member healthy{.node = NodeId{0}},
-      silent{.node = NodeId{1}, .instance = 1, .domain = {0, 1}};
+// In each of its processes, node 1 keeps node 0 waiting for so many seconds, and is then removed.
+double wait_after_silences(std::initializer_list<double> lengths, double patience) {
+  const Member healthy{.node = NodeId{0}};
+  Member silent{.node = NodeId{1}, .domain = {0, 1}};
   Accounts accounts;
-  accounts.on_membership({.members = {healthy, silent}}, {});
-  const std::optional<Activities> activities[] = {kWaiting, std::nullopt};
-  accounts.on_tick(activities, seconds(length));
-  accounts.on_membership({.members = {healthy}}, {});
+  for (const double length : lengths) {
+    ++silent.instance;
+    accounts.on_membership({.members = {healthy, silent}}, {});
+    const std::optional<Activities> activities[] = {kWaiting, std::nullopt};
+    for (int second = 0; second < length; ++second)
+      accounts.on_tick(activities, seconds(1), seconds(patience));
+    accounts.on_membership({.members = {healthy}}, {});
+  }
   return accounts.wait_of(1, silent.node, {}).seconds();
 }
 
 TEST(Accounts, A_small_debt_does_not_bring_a_costly_node_back_soon) {
-  EXPECT_EQ(wait_after_silence_of(3), 0);
+  EXPECT_EQ(wait_after_silences({3}, 0), 0);
   const double cost = Accounts::kFirstCredit + 1;
-  EXPECT_NEAR(wait_after_silence_of(cost), 100 * cost, 1);
+  EXPECT_NEAR(wait_after_silences({cost}, 0), 100 * cost, 1);
+}
+
+TEST(Accounts, A_job_whose_processes_start_slowly_bars_a_node_only_for_its_second_silence) {
+  EXPECT_EQ(wait_after_silences({31}, 30), 0);
+  EXPECT_GT(wait_after_silences({31, 31}, 30), 100 * 30);
 }
 
 }  // namespace

@@ -169,7 +169,8 @@ void ClusterStateMachine::keep_accounts(Instant now) {
                            link_monitor_.failed_peers().contains(member.node);
     members.push_back(is_silent ? std::nullopt : std::optional(status_.activities_of(member.node)));
   }
-  accounts_.on_tick(members, options_.heartbeat);
+  accounts_.on_tick(members, options_.heartbeat,
+                    std::min(options_.replacement_time, options_.silence_limit));
 }
 
 Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
