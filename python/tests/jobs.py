@@ -6,6 +6,7 @@ Scripts inject their own faults at fixed steps, so tests do not depend on the ma
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -31,10 +32,11 @@ def events_in(path, kind, **fields):
 def _processes_that_asked_to_join(events_file):
     admitted, waiting = 0, set()  # a process that waits asks each new leader again
     for event in events_in(events_file, "log"):
-        if event["text"].endswith("asks to join"):
-            waiting.add(event["text"])
+        if asking := re.fullmatch(r"node (\d+) .* asks to join", event["text"]):
+            waiting.add(asking[1])
         elif "joined: continuing" in event["text"]:
-            admitted, waiting = admitted + len(waiting), set()
+            joined = set(re.findall(r"\d+", event["text"].partition("joined")[0]))
+            admitted, waiting = admitted + len(joined), waiting - joined
     return admitted + len(waiting)
 
 
