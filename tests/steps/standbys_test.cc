@@ -241,29 +241,35 @@ TEST(Standbys, A_slow_link_is_judged_after_the_machines_that_come_with_it) {
   }
 }
 
-// The second machine needs 100 s for the state, and two others come meanwhile.
+// The second machine needs a dozen steps for the state, and others come meanwhile. In the larger
+// job its all-reduce takes so long that it is overdue.
 TEST(Standbys, A_late_member_gives_way_only_to_machines_that_would_make_its_link_hopeless) {
   const auto behind = [](double megabits) {
     return FleetMachine{
         .up = megabits * kMegabit, .down = megabits * kMegabit, .comes_later = true};
   };
-  for (const auto& [late, others, gives_way] :
-       {std::tuple(2.0, 1000.0, true), {2, 2, false}, {8, 1000, false}}) {
-    SCOPED_TRACE(fmt::format("{} and {} Mbit/s", late, others));
+  for (const auto& [size, late, others, gives_way] : {std::tuple(1u, 2.0, 1000.0, true),
+                                                      {5, 2, 1000, true},
+                                                      {1, 2, 2, false},
+                                                      {1, 8, 1000, false}}) {
+    SCOPED_TRACE(fmt::format("size {}, {} and {} Mbit/s", size, late, others));
     const FleetJob job{.machines = {kNear, behind(late), behind(others), behind(others)},
-                       .values = 80'000,
-                       .micro_batch_seconds = 0.5,
+                       .values = 80'000 * size,
+                       .micro_batch_seconds = 0.5 * size,
                        .transfer = {.chunk_bytes = 32 << 10},
-                       .ballast_bytes = static_cast<size_t>(100 * late * kMegabit)};
+                       .ballast_bytes = static_cast<size_t>(120 * size * late * kMegabit)};
     UnequalFleet::run(job, [gives_way = gives_way](UnequalFleet& fleet) {
       const double alone = fleet.measure(0, 3);
       fleet.add(1);
       while (!fleet.takes_part(1)) fleet.measure(0, 1);
+      const double slowed = fleet.measure(0, 2);
       fleet.add(2), fleet.add(3);
       fleet.steps_in(7 * alone);
       EXPECT_EQ(fleet.computed_by(1), 0u);
-      EXPECT_EQ(fleet.takes_part(1), !gives_way);
+      ASSERT_EQ(fleet.takes_part(1), !gives_way);
       EXPECT_EQ(fleet.computed_by(2) > 0 && fleet.computed_by(3) > 0, gives_way);
+      if (!gives_way) return;
+      EXPECT_NEAR(fleet.verdicts.at(0).step_with, slowed, slowed / 3);
     });
   }
 }

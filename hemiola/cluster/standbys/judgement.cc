@@ -116,7 +116,8 @@ class Judge {
   };
   // Of machine `m` in a step of `set`.
   LinkTime link_time(const Set& set, size_t m) const {
-    const auto& link = set[0] == 0 ? machine(m).link : machine(m).link_to_second;
+    const auto& to_first = machine(m).link ? machine(m).link : machine(m).fetches_over;
+    const auto& link = set[0] == 0 ? to_first : machine(m).link_to_second;
     if (m == set[0] || !link) return {};
     const auto count = static_cast<double>(set.size());
     const StepWork& work = fleet_.work;
@@ -223,24 +224,24 @@ class Judge {
   // true if there is such a member.
   bool judge_transfers() {
     Set members = present_;
-    std::erase_if(members, [&](size_t m) { return machine(m).is_fetching; });
+    std::erase_if(members, [&](size_t m) { return machine(m).fetches_over.has_value(); });
     if (members.empty()) return false;
     for (const size_t m : present_) {
       if (contains(members, m) || !can_go(m, present_)) continue;
-      const double work = std::max(machine(m).step_without, model(members)) * nodes_in(members);
+      const double step = std::max(machine(m).step_without, model(members));
+      const double work = step * nodes_in(members);
       Set invited = members;
+      std::optional<size_t> unprobed;
       for (size_t other = present_.size(); other < fleet_.machines.size(); ++other) {
-        if (!machine(other).has_failed_trial && !is_outrun(other, with(invited, m), work))
-          invited = with(invited, other);
+        if (machine(other).has_failed_trial || is_outrun(other, with(invited, m), work)) continue;
+        invited = with(invited, other);
+        if (!unprobed && !machine(other).link) unprobed = other;
+        if (!is_outrun(m, invited, work)) continue;
+        if (unprobed) return verdicts_[*unprobed] = {Outcome::needs_link}, true;
+        verdicts_[m] = {Outcome::waits, cause_of(m, members), Override::none,
+                        step + link_time(present_, m).total(), step};
+        return true;
       }
-      if (invited == members || !is_outrun(m, invited, work)) continue;
-      for (const size_t other : invited) {
-        if (!contains(members, other) && !machine(other).link)
-          return verdicts_[other] = {Outcome::needs_link}, true;
-      }
-      verdicts_[m] = {Outcome::waits, cause_of(m, invited), Override::none,
-                      link_time(with(invited, m), m).total(), work / nodes_in(invited)};
-      return true;
     }
     return false;
   }

@@ -41,8 +41,9 @@ struct Machine {
   // It takes part only because the job needs that many nodes, so a newcomer may replace it.
   bool is_stopgap = false;
   bool has_failed_trial = false;  // or was dismissed later, and has not passed one since
-  bool is_fetching = false;       // all of its nodes are late members that lack the state
-  double replay_seconds = 0;      // see CatchUp
+  // If all of its nodes are late members that lack the state: its link, as last measured.
+  std::optional<Link> fetches_over = {};
+  double replay_seconds = 0;  // see CatchUp
   // The most time that this standby could have saved the job since it last looked useless.
   double missed_seconds = 0;
 };

@@ -139,12 +139,13 @@ void Standbys::on_step(StepSample step, Instant now) {
 
 void Standbys::note_late_members(const CatchUp& catch_up) {
   for (auto& [id, record] : records_) {
-    record.machine.is_fetching = catch_up.has_late_members && record.machine.role != Role::standby;
+    const bool may_fetch = catch_up.has_late_members && record.machine.role != Role::standby;
+    record.machine.fetches_over = may_fetch ? record.last_link : std::nullopt;
     record.machine.replay_seconds = 0;
   }
   for (NodeId rank{0}; rank.value < membership_.nodes(); ++rank.value) {
     Machine& machine = records_[membership_.members[rank.value].domain.machine].machine;
-    machine.is_fetching = machine.is_fetching && catch_up.without_model.contains(rank);
+    if (!catch_up.without_model.contains(rank)) machine.fetches_over.reset();
     if (const auto time = catch_up.replay_seconds.find(rank); time != catch_up.replay_seconds.end())
       machine.replay_seconds = std::max(machine.replay_seconds, time->second);
   }
