@@ -2,7 +2,8 @@
 # environment.yml install them.
 
 # A compiler from conda needs that environment's libraries, even if the system has them too.
-if(DEFINED ENV{CONDA_PREFIX} AND CMAKE_CXX_COMPILER MATCHES "^$ENV{CONDA_PREFIX}/")
+string(FIND "${CMAKE_CXX_COMPILER}" "$ENV{CONDA_PREFIX}/" conda_at)
+if(DEFINED ENV{CONDA_PREFIX} AND conda_at EQUAL 0)
   list(PREPEND CMAKE_PREFIX_PATH $ENV{CONDA_PREFIX})
 endif()
 

@@ -318,8 +318,8 @@ def solo(report: Report, results: Path, steps: int) -> None:
     report.log(f"solo: the model's hash is {hash_of_model(folder)}")
 
 
-def hemiola(report: Report, results: Path, steps: int, name: str = "hemiola") -> None:
-    kind, budget = (HemiolaFleet, "-") if name == "hemiola" else (PreemptedFleet, ">=80")
+def hemiola(report: Report, results: Path, steps: int, name: str = "hemiola",
+            kind: type[Fleet] = HemiolaFleet, budget: str = "-") -> None:
     with fleet_in(kind, results / name, steps) as fleet:
         seconds = fleet.run(limit=3 * fleet.planned)
         report_time(report, name, fleet, seconds, budget)
@@ -345,7 +345,8 @@ def torchrun(report: Report, results: Path, steps: int) -> None:
 
 def main() -> int:
     cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun,
-             "preemptions": functools.partial(hemiola, name="preemptions")}
+             "preemptions": functools.partial(hemiola, name="preemptions", kind=PreemptedFleet,
+                                              budget=">=80")}
     args = parse_arguments(__doc__, cases, steps=130)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the machines are removed
     results = RESULTS / f"{args.steps}-steps"

@@ -111,10 +111,10 @@ void Gpus::confine(uint32_t rank) const {
       now->uuids == first_->uuids ? environment()[kVisibleGpus] : names_by_uuid(*first_);
   const std::string own = gpus_of_rank(rank, std::max(per_node_, 1u), usable, allowed);
   if (per_node_ > 0 && rank >= usable / per_node_) {
-    print_notice(fmt::format(
-        "warning: two nodes share the GPUs {}, because this machine's {} suffice for only {} with "
-        "--gpus-per-node {}; use -n gpu",
-        own, usable, usable / per_node_, per_node_));
+    print_notice(
+        fmt::format("warning: two nodes share the GPUs {}, because this machine has {} in all and "
+                    "--gpus-per-node is {}; use -n gpu",
+                    own, usable, per_node_));
   }
   ::setenv(kVisibleGpus, own.c_str(), 1);
   ::setenv("HEMIOLA_GPUS", own.c_str(), 1);  // to notice a script that changes the other

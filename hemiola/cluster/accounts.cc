@@ -117,7 +117,8 @@ void Accounts::on_tick(std::span<const std::optional<Activities>> members, Durat
   }
   for (const Key& key : charged) {
     Account& account = accounts_[key];
-    if (cause == Cost::silence && (account.silences += cost) <= patience.seconds()) continue;
+    if (cause == Cost::silence) account.silences += cost;
+    if (cause == Cost::silence && account.silences <= patience.seconds()) continue;
     account.balance -= cost / static_cast<double>(charged.size());
     account.longest_stall = std::max(account.longest_stall, account.stall += cost);
     // The pause that follows a removal is the smaller part of its cost.

@@ -53,7 +53,8 @@ class Accounts {
   // Until this is called, all members have equal shares.
   void on_step(const StepSample& step);
   // `members` is by rank, and empty for one that is silent. The job chooses to wait for such a
-  // node for its `patience`, which is long if processes start slowly, so that much is free once.
+  // node for its `patience`, which is long if processes start slowly, so that much of its silences
+  // is free.
   void on_tick(std::span<const std::optional<Activities>> members, Duration passed,
                Duration patience);
   // Its work for the whole job has hung. A leader must call this for itself before its last

@@ -162,7 +162,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
 // A node is not to blame for the time in which the job is unable to remove it.
 void ClusterStateMachine::keep_accounts(Instant now) {
   if (!options_.survives_failures || !calls_.knows_of_work() || blocked_) return;
-  if (coordinates() && coordinator_->awaits_store()) return;
+  if (coordinator_->awaits_store()) return;
   std::vector<std::optional<Activities>> members;
   for (const Member& member : membership_.members) {
     const bool is_silent = detector_.is_overdue(member.node, now) ||

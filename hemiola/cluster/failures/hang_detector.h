@@ -61,8 +61,8 @@ struct HangLimits {
   ByWork doubled = {};
 
   void allow_for(WorkerSample::State work, Duration took);
-  // A program may compile again, for a micro-batch of a new shape. Its warm-up has covered several
-  // compilations on its own machine, so it needs less of a margin.
+  // A program may compile again, for a micro-batch of a new shape. That needs less of a margin,
+  // because the warm-up was the worst case, and was measured on the node's own machine.
   void allow_for_warm_up(Duration took);
   void merge(const HangLimits& other);
 };
