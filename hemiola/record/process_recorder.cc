@@ -106,6 +106,8 @@ void ProcessRecorder::add_to_pause_of_join(double seconds) {
     if (incident.changes_membership() && incident.time == join->time)
       incident.pause_seconds += seconds;
   }
+  // Otherwise end_pause() would take the longer pause for one that is still going on.
+  last_pause_ended_ = std::max(last_pause_ended_, join->time + join->pause_seconds + 1e-6);
   changes_.incidents = true;
 }
 

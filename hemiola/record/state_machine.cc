@@ -103,7 +103,9 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
 Instant RecordStateMachine::earliest_failure_time() const {
   Instant first = *paused_at_;
   for (const Member& member : training_members_) {
-    if (has_process(membership_.members, member) || has_process(leaving_, member)) continue;
+    if (has_process(membership_.members, member)) continue;
+    // A node whose program hangs is heard until it leaves.
+    if (has_process(leaving_, member)) return Instant{INT64_MIN};
     const auto last_message = last_heard_.find(member.node);
     if (last_message != last_heard_.end()) first = std::min(first, last_message->second);
   }

@@ -59,7 +59,7 @@ class RecordStateMachine final : public StateMachine {
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
   void ask_for_time(Instant now, Outbox& out);
-  // The earliest last_heard_ of the failed members, or paused_at_ if there are none.
+  // Since when the workers may have waited for the members that have gone, or else paused_at_.
   Instant earliest_failure_time() const;
   // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);

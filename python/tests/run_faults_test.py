@@ -215,6 +215,8 @@ def test_a_hung_node_shows_its_stack_and_is_removed(solo):
     job = Job(PROGRAM, "0:5:hang", nodes=2, options=["cluster.hang_limit_s=3"])
     assert job.wait() == 0 and results()[1] == solo
     assert re.search(r'numpy_program.py", line \d+ in hang', job.output)
+    summary = json.loads(Path("runs/numpy_program/1/summary.json").read_text())
+    assert summary["survived"]["longest_pause"] > 2
 
 
 def test_a_stop_does_not_wait_for_a_hung_node(solo):
