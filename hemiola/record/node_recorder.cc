@@ -187,7 +187,8 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
     if (kind == Observation::Kind::end_of_pause) own_.end_pause(time);
     if (kind == Observation::Kind::pause || kind == Observation::Kind::mean)
       own_.add_pause({std::max(time - length, 0.0), time}, kind == Observation::Kind::mean);
-    if (kind == Observation::Kind::wait_for_newcomer) own_.add_to_pause_of_join(length);
+    if (kind == Observation::Kind::wait_for_newcomer)
+      own_.add_to_pause_of_join({time - length, time});
     if (kind == Observation::Kind::restart)
       own_.add_incident({Incident::Kind::restarted, time, 0, length});
   }

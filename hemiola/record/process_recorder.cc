@@ -98,16 +98,16 @@ void ProcessRecorder::end_pause(double time) {
   last_pause_ended_ = time + 1e-6;  // the margin exceeds any rounding error
 }
 
-void ProcessRecorder::add_to_pause_of_join(double seconds) {
+void ProcessRecorder::add_to_pause_of_join(TimeRange lost) {
   const auto latest_first = process_.incidents | std::views::reverse;
   const auto join = std::ranges::find(latest_first, Incident::Kind::joined, &Incident::kind);
   if (join == latest_first.end()) return;
   for (Incident& incident : process_.incidents) {  // one change may have several
     if (incident.changes_membership() && incident.time == join->time)
-      incident.pause_seconds += seconds;
+      incident.pause_seconds += lost.end - lost.begin;
   }
-  // Otherwise end_pause() would take the longer pause for one that is still going on.
-  last_pause_ended_ = std::max(last_pause_ended_, join->time + join->pause_seconds + 1e-6);
+  last_pause_ended_ =
+      std::max({last_pause_ended_, lost.end, join->time + join->pause_seconds + 1e-6});
   changes_.incidents = true;
 }
 
@@ -129,7 +129,12 @@ void ProcessRecorder::add_pause(TimeRange pause, bool has_averaged) {
 }
 
 // Checkpoints are dropped first, because a long run has many, and failures matter more.
-void ProcessRecorder::add_incident(const Incident& incident) {
+void ProcessRecorder::add_incident(Incident incident) {
+  if (incident.changes_membership() && incident.time < last_pause_ended_) {
+    const double end = incident.time + incident.pause_seconds;
+    incident.time = std::min(last_pause_ended_, end);
+    incident.pause_seconds = end - incident.time;
+  }
   std::vector<Incident>& incidents = process_.incidents;
   incidents.push_back(incident);
   changes_.incidents = true;

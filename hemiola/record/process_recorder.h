@@ -37,11 +37,11 @@ class ProcessRecorder {
   // Ignores values that are not finite, and new names beyond `most_names`.
   void add_metric(const std::string& name, double time, double value,
                   size_t most_names = kMaxMetrics);
-  void add_incident(const Incident& incident);
+  void add_incident(Incident incident);
   // A membership change within the pause is the reason for all of it. One since the last mean of
   // the replicas is the reason for this one.
   void add_pause(TimeRange pause, bool has_averaged);
-  void add_to_pause_of_join(double seconds);
+  void add_to_pause_of_join(TimeRange lost);
   // Sets `pause_seconds` of the incidents since the last call, other than checkpoints.
   void end_pause(double time);
 
@@ -57,7 +57,7 @@ class ProcessRecorder {
   ProcessRecord process_;
   Changes changes_;
   double last_mean_ended_ = 0;
-  double last_pause_ended_ = 0;
+  double last_pause_ended_ = 0;        // the time before is counted already
   std::deque<TimeRange> suspensions_;  // the latest 64
   std::set<std::string> metric_names_;
 };

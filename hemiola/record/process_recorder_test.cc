@@ -63,15 +63,17 @@ TEST(ProcessRecorder, A_change_is_charged_with_the_pause_around_it_or_the_mean_a
   EXPECT_EQ(recorder.process().incidents[1].pause_seconds, 20);
 }
 
-TEST(ProcessRecorder, The_pause_of_a_join_does_not_last_until_the_next_change) {
-  ProcessRecorder recorder({});
-  recorder.add_incident({Incident::Kind::joined, 10, 1, 1});
-  recorder.end_pause(12);
-  recorder.add_to_pause_of_join(3);
-  recorder.add_incident({Incident::Kind::failed, 60, 1, 1});
-  recorder.end_pause(62);
-  EXPECT_EQ(recorder.process().incidents[0].pause_seconds, 5);
-  EXPECT_EQ(recorder.process().incidents[1].pause_seconds, 2);
+TEST(ProcessRecorder, The_pause_of_a_join_neither_lasts_until_the_next_change_nor_counts_again) {
+  for (const double next_began : {60, 20}) {
+    ProcessRecorder recorder({});
+    recorder.add_incident({Incident::Kind::joined, 10, 1, 1});
+    recorder.end_pause(12);
+    recorder.add_to_pause_of_join({20, 50});
+    recorder.add_incident({Incident::Kind::left, next_began, 1, 61 - next_began});
+    recorder.end_pause(62);
+    EXPECT_EQ(recorder.process().incidents[0].pause_seconds, 32);
+    EXPECT_EQ(recorder.process().incidents[1].pause_seconds, next_began == 60 ? 2 : 12);
+  }
 }
 
 TEST(ProcessRecorder, Changes_begin_at_the_earliest_interval_that_was_touched) {

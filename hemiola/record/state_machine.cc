@@ -82,9 +82,12 @@ void RecordStateMachine::on_membership(const Membership& membership) {
 
 void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   recorder_.start(now);
-  // Workers may have waited for a silent node long before it was removed.
-  if (paused_at_)
-    paused_at_ = std::max(recorder_.take_start_of_pause(*paused_at_), earliest_failure_time());
+  if (paused_at_) {
+    // Workers may have waited for a silent or hung node long before it went.
+    const Instant waiting_since = recorder_.take_start_of_pause(*paused_at_);
+    const auto stays = [this](const Member& m) { return has_process(membership_.members, m); };
+    if (!std::ranges::all_of(training_members_, stays)) paused_at_ = waiting_since;
+  }
   if (leads()) {
     recorder_.choose_origin(now);
     recorder_.measure(now, false);
@@ -98,18 +101,6 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   started_at_ = now;
   next_sending_ = now + period(now);
   tick(now, out);
-}
-
-Instant RecordStateMachine::earliest_failure_time() const {
-  Instant first = *paused_at_;
-  for (const Member& member : training_members_) {
-    if (has_process(membership_.members, member)) continue;
-    // A node whose program hangs is heard until it leaves.
-    if (has_process(leaving_, member)) return Instant{INT64_MIN};
-    const auto last_message = last_heard_.find(member.node);
-    if (last_message != last_heard_.end()) first = std::min(first, last_message->second);
-  }
-  return first;
 }
 
 void RecordStateMachine::note_changed_members(Instant now) {
@@ -179,7 +170,6 @@ void RecordStateMachine::ask_for_time(Instant now, Outbox& out) {
 
 // An invalid message is dropped, because a problem with the record must not make the job fail.
 void RecordStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
-  if (!paused_at_) last_heard_[message.from] = now;
   if (message.kind == Kind::time_request) {
     const auto asked = try_decode<Instant>(message.body);
     if (leads()) recorder_.clock().lead();

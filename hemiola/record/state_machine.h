@@ -9,7 +9,6 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -59,8 +58,6 @@ class RecordStateMachine final : public StateMachine {
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
   void ask_for_time(Instant now, Outbox& out);
-  // Since when the workers may have waited for the members that have gone, or else paused_at_.
-  Instant earliest_failure_time() const;
   // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);
   Duration period(Instant now) const;
@@ -78,8 +75,6 @@ class RecordStateMachine final : public StateMachine {
   std::vector<Member> leaving_;           // those that have asked to leave since then
   // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
-  // When each node's last message arrived before the workers were stopped.
-  std::map<NodeId, Instant> last_heard_;
 };
 
 }  // namespace hemiola::record
