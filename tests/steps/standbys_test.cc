@@ -254,7 +254,7 @@ TEST(Standbys, A_late_member_gives_way_only_to_machines_that_would_make_its_link
                                                       {1, 8, 1000, false}}) {
     SCOPED_TRACE(fmt::format("size {}, {} and {} Mbit/s", size, late, others));
     const FleetJob job{.machines = {kNear, behind(late), behind(others), behind(others)},
-                       .values = 80'000 * size,
+                       .values = 110'000 * size,
                        .micro_batch_seconds = 0.5 * size,
                        .transfer = {.chunk_bytes = 32 << 10},
                        .ballast_bytes = static_cast<size_t>(120 * size * late * kMegabit)};
@@ -262,14 +262,16 @@ TEST(Standbys, A_late_member_gives_way_only_to_machines_that_would_make_its_link
       const double alone = fleet.measure(0, 3);
       fleet.add(1);
       while (!fleet.takes_part(1)) fleet.measure(0, 1);
-      const double slowed = fleet.measure(0, 2);
+      fleet.measure(0, 2);
       fleet.add(2), fleet.add(3);
       fleet.steps_in(7 * alone);
       EXPECT_EQ(fleet.computed_by(1), 0u);
       ASSERT_EQ(fleet.takes_part(1), !gives_way);
       EXPECT_EQ(fleet.computed_by(2) > 0 && fleet.computed_by(3) > 0, gives_way);
       if (!gives_way) return;
-      EXPECT_NEAR(fleet.verdicts.at(0).step_with, slowed, slowed / 3);
+      fleet.lose(2), fleet.lose(3);
+      fleet.steps_in(30 + 5 * alone);
+      EXPECT_TRUE(fleet.takes_part(1)) << "it has not failed a trial";
     });
   }
 }

@@ -66,6 +66,9 @@ std::string bottleneck_of(const Fleet& fleet, size_t m, const Verdict& verdict) 
 
 std::string problem_of(const Fleet& fleet, size_t m, const Verdict& verdict) {
   const Machine& machine = fleet.machines[m];
+  if (verdict.gives_way)
+    return "it gives way to machines with faster links, which could not join while it gets the "
+           "model";
   const Link link = link_of(fleet, m);
   const char* const unit = unit_of(fleet.work);
   const bool is_there = machine.role != Machine::Role::standby;

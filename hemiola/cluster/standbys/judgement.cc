@@ -228,8 +228,7 @@ class Judge {
     if (members.empty()) return false;
     for (const size_t m : present_) {
       if (contains(members, m) || !can_go(m, present_)) continue;
-      const double step = std::max(machine(m).step_without, model(members));
-      const double work = step * nodes_in(members);
+      const double work = std::max(machine(m).step_without, model(members)) * nodes_in(members);
       Set invited = members;
       std::optional<size_t> unprobed;
       for (size_t other = present_.size(); other < fleet_.machines.size(); ++other) {
@@ -238,8 +237,8 @@ class Judge {
         if (!unprobed && !machine(other).link) unprobed = other;
         if (!is_outrun(m, invited, work)) continue;
         if (unprobed) return verdicts_[*unprobed] = {Outcome::needs_link}, true;
-        verdicts_[m] = {Outcome::waits, cause_of(m, members), Override::none,
-                        step + link_time(present_, m).total(), step};
+        verdicts_[m] = {
+            .outcome = Outcome::waits, .cause = cause_of(m, members), .gives_way = true};
         return true;
       }
     }

@@ -90,6 +90,7 @@ struct Verdict {
   // Both times are measured. Otherwise one of them comes from the model.
   bool is_measured = false;
   bool needs_trial = true;  // if a standby is to take part
+  bool gives_way = false;   // it waits for the sake of others, and nothing has been measured
 };
 
 // The lower quartile, because a compilation only ever makes a step longer. 0 if there are none.

@@ -310,6 +310,10 @@ bool Standbys::is_confirmed(Record& record, const Verdict& verdict, Instant now)
 }
 
 void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
+  if (verdict.gives_way) {  // it may come back whenever it would help
+    for (const NodeId node : record.nodes) accounts_.charge_slowdown(node, 0);
+    return forget_measurements(record.machine);
+  }
   const auto steps = steps_ - record.steps_at_admission;
   const double cost = (now - record.admitted_at).seconds() - steps * verdict.step_without;
   record.machine.step_with = verdict.step_with;
