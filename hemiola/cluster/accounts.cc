@@ -96,7 +96,7 @@ std::vector<size_t> Accounts::awaited(std::span<const std::optional<Activities>>
 }
 
 void Accounts::on_tick(std::span<const std::optional<Activities>> members, Duration passed,
-                       Duration patience) {
+                       Patience patience) {
   if (members.size() != members_.size()) return;
   Activities job = 0;
   double waiting = 0;
@@ -118,7 +118,7 @@ void Accounts::on_tick(std::span<const std::optional<Activities>> members, Durat
   for (const Key& key : charged) {
     Account& account = accounts_[key];
     if (cause == Cost::silence) account.silences += cost;
-    if (cause == Cost::silence && account.silences <= patience.seconds()) continue;
+    if (cause == Cost::silence && account.silences <= patience.silence.seconds()) continue;
     account.balance -= cost / static_cast<double>(charged.size());
     account.longest_stall = std::max(account.longest_stall, account.stall += cost);
     // The pause that follows a removal is the smaller part of its cost.
@@ -132,11 +132,11 @@ void Accounts::on_tick(std::span<const std::optional<Activities>> members, Durat
     account.stall = 0;
     if (!has_steps_ && (members[rank].value_or(0) & kProgressing))
       account.share = 1.0 / static_cast<double>(members.size());
-    credit(members_[rank], passed.seconds());
+    credit(members_[rank], passed.seconds(), patience.hang);
   }
 }
 
-void Accounts::credit(const Key& key, double seconds) {
+void Accounts::credit(const Key& key, double seconds, Duration hang) {
   Account& account = accounts_.at(key);
   if (account.share == 0) return;
   account.has_worked = true;
@@ -146,7 +146,8 @@ void Accounts::credit(const Key& key, double seconds) {
       account.share < 1 ? seconds * account.share / (1 - account.share) : kMostCredit;
   // The nodes of a machine share the cost of a fault that they have together, and so the limit.
   const auto nodes = static_cast<double>(std::ranges::count(members_, key.first, &Key::first));
-  account.balance = std::min(account.balance + saved, std::max(kMostCredit / nodes, kFirstCredit));
+  const double most = std::max(kMostCredit / nodes, kFirstCredit + hang.seconds());
+  account.balance = std::min(account.balance + saved, most);
   account.best_balance = std::max(account.best_balance, account.balance);
 }
 

@@ -52,11 +52,14 @@ class Accounts {
   void on_membership(const Membership& membership, Instant now);
   // Until this is called, all members have equal shares.
   void on_step(const StepSample& step);
-  // `members` is by rank, and empty for one that is silent. The job chooses to wait for such a
-  // node for its `patience`, which is long if processes start slowly, so that much of its silences
-  // is free.
+  // How long the job chooses to wait for a node, which is long if its processes start slowly. So
+  // much of a node's silences is free, and a node that works can always save up for one hang.
+  struct Patience {
+    Duration silence, hang;
+  };
+  // `members` is by rank, and empty for one that is silent.
   void on_tick(std::span<const std::optional<Activities>> members, Duration passed,
-               Duration patience);
+               Patience patience);
   // Its work for the whole job has hung. A leader must call this for itself before its last
   // heartbeat, because its successor has not counted that time.
   void charge_service(uint64_t machine, NodeId node);
@@ -100,7 +103,7 @@ class Accounts {
   // Returns their ranks, which may be none.
   std::vector<size_t> awaited(std::span<const std::optional<Activities>> members,
                               Cost& cause) const;
-  void credit(const Key& key, double seconds);
+  void credit(const Key& key, double seconds, Duration hang);
 
   const ClusterSabotage sabotage_;
   std::map<Key, Account> accounts_;

@@ -62,9 +62,12 @@ struct HangLimits {
 
   void allow_for(WorkerSample::State work, Duration took);
   // A program may compile again, for a micro-batch of a new shape. That needs less of a margin,
-  // because the warm-up was the worst case, and was measured on the node's own machine.
+  // because the warm-up was the worst case, and was measured on every machine.
   void allow_for_warm_up(Duration took);
   void merge(const HangLimits& other);
+  Duration of_micro_batch() const {
+    return seconds(measured[static_cast<size_t>(WorkerSample::State::micro_batch)]);
+  }
 };
 
 class HangDetector {
