@@ -5,6 +5,7 @@ import json
 import math
 import os
 import signal
+import time
 from pathlib import Path
 
 import hemiola
@@ -31,6 +32,19 @@ def test_a_run_iterates_over_epochs_and_blocks_and_writes_its_log_to_its_folder(
     assert not (record.path / "model").exists()  # it has no tables
     with pytest.raises(hemiola.Error):
         run.checkpoint()
+
+
+def test_a_log_between_two_steps_has_the_time_since_the_previous_one():
+    with hemiola.join(folder="run", quiet=True) as run:
+        exact = run._exact_steps([("weight", 1, True)], save=lambda: [b"0"], load=len)
+        for _ in exact.steps(2):
+            for _ in exact.micro_batches(1):
+                time.sleep(0.05)
+                exact.contribute([np.ones(1, np.float32)], 1)
+            run.log(accuracy=1)
+    first, second = map(json.loads, Path("run/metrics.jsonl").read_text().splitlines()[:2])
+    assert min(first["seconds"], second["seconds"]) > 0.04
+    assert second["elapsed"] == pytest.approx(first["elapsed"] + second["seconds"], abs=0.01)
 
 
 @pytest.mark.parametrize("method", ["barrier", "checkpoint", "finish"])

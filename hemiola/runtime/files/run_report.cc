@@ -134,18 +134,23 @@ void RunReport::stop_keeping_earlier_result() {
 }
 
 void RunReport::add_records(std::span<const EpochRecord> records, bool announce_last,
-                            uint32_t planned) {
-  if (records.size() <= summary_.epochs.size()) return;
-  const auto new_records = records.subspan(summary_.epochs.size());
-  summary_.epochs.insert(summary_.epochs.end(), new_records.begin(), new_records.end());
-  const std::string error = metrics_ ? metrics_->add(new_records) : "";
+                            uint32_t planned, std::optional<double> ended) {
+  std::vector<EpochRecord>& epochs = summary_.epochs;
+  const size_t known = epochs.size();
+  if (records.size() <= known) return;
+  std::ranges::copy(records.subspan(known), std::back_inserter(epochs));
+  if (ended) {
+    epochs.back().seconds = *ended - (epochs.size() > 1 ? epochs.end()[-2].elapsed : 0);
+    epochs.back().elapsed = *ended;
+  }
+  const std::string error = metrics_ ? metrics_->add(std::span(epochs).subspan(known)) : "";
   if (!error.empty() && !std::exchange(warned_of_metrics_, true)) {
     events().log(Level::warning,
                  error + "; training continues, and the missing lines will be written later");
   }
   if (announce_last) {
     emit_and_record(
-        EpochFinished{records.back(), declared_.description().stops_early ? 0 : planned});
+        EpochFinished{epochs.back(), declared_.description().stops_early ? 0 : planned});
   }
 }
 

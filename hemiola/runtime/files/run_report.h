@@ -37,8 +37,10 @@ class RunReport {
   // Deletes the summary of the earlier attempt. Idempotent.
   void begin_new_work();
   void progress(const LiveState& state);
-  // `records` has all epochs so far. Those that were added before are skipped.
-  void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
+  // `records` has all epochs so far. Those that were added before are skipped. `ended` replaces the
+  // time of the last one.
+  void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned,
+                   std::optional<double> ended = {});
   // This node begins to write about `bytes` of the model; 0 says that it has finished.
   void saving(uint64_t bytes);
   // The epoch is that of Run::save(), or 0 for the final model.

@@ -136,7 +136,13 @@ void EpochLoop::report(bool announces_last) {
           ? static_cast<uint32_t>(complete.size()) - epoch->index + epoch->count
           : 0;
   slot_.try_once([&](WorkerGeneration& generation) {
-    if (RunReport* to = generation.report()) to->add_records(complete, announces_last, planned);
+    RunReport* const to = generation.report();
+    if (!to) return;
+    // The workers' common time is that of their last collective operation, and steps are none.
+    const auto& loop = position_.here().loop;
+    const bool is_between_steps = !epoch && loop && !loop->has_ended();
+    to->add_records(complete, announces_last, planned,
+                    is_between_steps ? std::optional(generation.job_seconds()) : std::nullopt);
   });
 }
 
