@@ -45,6 +45,7 @@ def test_a_log_between_two_steps_has_the_time_since_the_previous_one():
     first, second = map(json.loads, Path("run/metrics.jsonl").read_text().splitlines()[:2])
     assert min(first["seconds"], second["seconds"]) > 0.04
     assert second["elapsed"] == pytest.approx(first["elapsed"] + second["seconds"], abs=0.01)
+    assert json.loads(Path("run/summary.json").read_text())["epochs"] == [first, second]
 
 
 @pytest.mark.parametrize("method", ["barrier", "checkpoint", "finish"])

@@ -167,7 +167,12 @@ void RunReport::saved(const std::string& folder, uint64_t bytes, uint32_t epoch)
 void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
                          uint32_t saved_epoch) {
   add_records(records, false, 0);
-  summary_.epochs.assign(records.begin(), records.end());  // the last may have more metrics now
+  // The last may have more metrics now. The times stay as they were reported.
+  const auto reported = std::exchange(summary_.epochs, {records.begin(), records.end()});
+  for (size_t i = 0; i < records.size(); ++i) {
+    summary_.epochs[i].seconds = reported[i].seconds;
+    summary_.epochs[i].elapsed = reported[i].elapsed;
+  }
   for (const EpochRecord& record : records) totals.samples += record.samples;
   if (recorder_) take_pauses_from(*recorder_, totals.history);
   summary_.membership_changes = totals.membership_changes;

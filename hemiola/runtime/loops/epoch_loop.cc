@@ -140,7 +140,7 @@ void EpochLoop::report(bool announces_last) {
     if (!to) return;
     // The workers' common time is that of their last collective operation, and steps are none.
     const auto& loop = position_.here().loop;
-    const bool is_between_steps = !epoch && loop && !loop->has_ended();
+    const bool is_between_steps = announces_last && !epoch && loop && !loop->has_ended();
     to->add_records(complete, announces_last, planned,
                     is_between_steps ? std::optional(generation.job_seconds()) : std::nullopt);
   });
