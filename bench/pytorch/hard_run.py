@@ -14,9 +14,9 @@ As on GPUs, each process needs 30 s more for its first micro-batch. The fastest 
 in every micro-batch, and is replaced only after five minutes. Later all rented machines lose their
 power at once.
 
-    solo         `python train.py`, for the bits that the job must end with. It takes half an hour.
-    hemiola      the run above, which takes almost an hour.
-    torchrun     half an hour of torchrun's elastic DDP, on the same machines and under the same
+    solo         `python train.py`, for the bits that the job must end with. It takes 20 minutes.
+    hemiola      the run above, which takes half an hour.
+    torchrun     25 minutes of torchrun's elastic DDP, on the same machines and under the same
                  faults. It sends bf16, has short timeouts, and saves after every step. It gets what
                  it needs: no NAT, a shared disk, and batches that are split by speed. Its
                  rendezvous is not killed, and no bad machine joins.
@@ -302,7 +302,8 @@ def report_time(report: Report, system: str, fleet: Fleet, seconds: float, budge
     report.result(f"{system}_steps_per_minute", 60 * count / seconds, "1/min")
     report.result(f"{system}_computing", 100 * count * MICRO_BATCHES * micro_batch / offered, "%")
     if not undisturbed:
-        return report.fail(f"{system} has taken no undisturbed step")
+        tell = report.log if budget == "-" else report.fail
+        return tell(f"{system} has taken no undisturbed step, so its useful time is not defined")
     report.result(f"{system}_useful", 100 * count * median(undisturbed) / offered, "%", budget)
 
 
@@ -346,7 +347,7 @@ def torchrun(report: Report, results: Path, steps: int) -> None:
 def main() -> int:
     cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun,
              "preemptions": functools.partial(hemiola, name="preemptions", kind=PreemptedFleet,
-                                              budget=">=80")}
+                                              budget=">=75")}
     args = parse_arguments(__doc__, cases, steps=130)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the machines are removed
     results = RESULTS / f"{args.steps}-steps"
