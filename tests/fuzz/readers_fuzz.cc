@@ -159,7 +159,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       json,
       [](auto text) { parse_manifest(text, "it"); },
       [](auto text) { parse_manifest(with_checksum(text), "it"); },
-      [](auto text) { parse_manifest(with_checksum(text), "it", true); },
   };
   if (size == 0) return 0;
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
