@@ -234,7 +234,7 @@ def test_a_checkpoint_whose_grid_is_damaged_gives_way_to_the_one_before(capfd):
     assert "state.grid" in "".join(capfd.readouterr())
 
 
-def test_a_resume_may_change_the_compression_and_says_so(capfd):
+def test_a_resume_names_its_step_and_a_change_of_the_compression(capfd):
     for epochs, (compress, is_new) in enumerate([(None, False), ("quantise(8)", True),
                                                  ("quantise(8)", False), ("quantise(4)", True),
                                                  (None, True)], 1):
@@ -247,7 +247,9 @@ def test_a_resume_may_change_the_compression_and_says_so(capfd):
                     for x in step:
                         model(x).square().mean().backward()
                     optimizer.step()
-        assert ("sync.compress is now" in "".join(capfd.readouterr())) == is_new, epochs
+        output = "".join(capfd.readouterr())
+        assert ("sync.compress is now" in output) == is_new, epochs
+        assert epochs == 1 or f"after step {2 * (epochs - 1)}\n" in output
 
 
 def test_step_weights_give_the_mean_over_tokens_even_if_a_micro_batch_has_none(join):

@@ -6,6 +6,7 @@
 
 #include "hemiola/control/run_identity.h"
 #include "hemiola/runtime/files/checkpoint_restore.h"
+#include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/io/publish.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
@@ -213,6 +214,8 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   if (const size_t blocks = manifest.blocks_done_in_epoch(); blocks > 0) {
     text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
   }
+  if (!manifest.program_note.empty())
+    text += fmt::format(", after step {}", decode_state_note(manifest.program_note).open.step);
   // Without a frontend the scheme is not known yet, because it depends on what the user's program
   // declares on the nodes.
   const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";
