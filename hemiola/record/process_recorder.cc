@@ -95,7 +95,12 @@ void ProcessRecorder::end_pause(double time) {
     incident.pause_seconds = time - incident.time;
     changes_.incidents = true;
   }
-  last_pause_ended_ = time + 1e-6;  // the margin exceeds any rounding error
+  note_end_of_pause(time);
+}
+
+void ProcessRecorder::note_end_of_pause(double time) {
+  constexpr double kRoundingMargin = 1e-6;
+  last_pause_ended_ = std::max(last_pause_ended_, time + kRoundingMargin);
 }
 
 void ProcessRecorder::add_to_pause_of_join(TimeRange lost) {
@@ -106,8 +111,7 @@ void ProcessRecorder::add_to_pause_of_join(TimeRange lost) {
     if (incident.changes_membership() && incident.time == join->time)
       incident.pause_seconds += lost.end - lost.begin;
   }
-  last_pause_ended_ =
-      std::max({last_pause_ended_, lost.end, join->time + join->pause_seconds + 1e-6});
+  note_end_of_pause(std::max(lost.end, join->time + join->pause_seconds));
   changes_.incidents = true;
 }
 
@@ -124,7 +128,7 @@ void ProcessRecorder::add_pause(TimeRange pause, bool has_averaged) {
     }
     changes_.incidents = true;
   }
-  last_pause_ended_ = std::max(last_pause_ended_, pause.end + 1e-6);
+  note_end_of_pause(pause.end);
   if (has_averaged) last_mean_ended_ = pause.end;
 }
 

@@ -144,7 +144,7 @@ void Download::change_source(Outbox& out) {
 void Download::give_up_on(NodeId node, std::string why, Outbox& out) {
   if (std::erase(wanted.holders, node) > 0) failure_ = std::move(why);
   std::erase_if(wanted.relays, [&](const Member& relay) { return relay.node == node; });
-  if (source_ == node) change_source(out);
+  on_link_lost(node, out);
 }
 
 void Download::give_up_on_stalled_relay(Instant now, Outbox& out) {

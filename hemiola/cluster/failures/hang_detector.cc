@@ -31,10 +31,6 @@ void HangLimits::merge(const HangLimits& other) {
   std::ranges::transform(doubled, other.doubled, doubled.begin(), std::ranges::max);
 }
 
-void HangLimits::allow_for(WorkerSample::State work, Duration took) {
-  raise_limit(measured, work, Duration{kFactor * took.ns});
-}
-
 void HangLimits::allow_for_warm_up(Duration took) {
   raise_limit(measured, WorkerSample::State::micro_batch, took + took);
 }
@@ -56,7 +52,8 @@ HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples,
     const WorkerSample before = std::exchange(worker.sample, samples[w]);
     const auto& [progress, state] = worker.sample;
     if (progress != before.progress || state != before.state) {
-      limits.allow_for(before.state, worker.unchanged);
+      raise_limit(limits.measured, before.state,
+                  Duration{HangLimits::kFactor * worker.unchanged.ns});
       worker.unchanged = {};
       worker.holds_up.end();
       worker.is_hung = false;

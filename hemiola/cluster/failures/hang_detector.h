@@ -60,7 +60,6 @@ struct HangLimits {
   // These apply only to work that begins later, because the nodes of a machine hang together.
   ByWork doubled = {};
 
-  void allow_for(WorkerSample::State work, Duration took);
   // A program may compile again, for a micro-batch of a new shape. That needs less of a margin,
   // because the warm-up was the worst case, and was measured on every machine.
   void allow_for_warm_up(Duration took);
