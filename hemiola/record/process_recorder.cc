@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t kRememberedSuspensions = 64;
 constexpr size_t kLongestMetricName = 100;
+constexpr double kRoundingMargin = 1e-6;  // seconds
 
 // Whole microseconds have a short text in JSON.
 double in_whole_microseconds(double time) { return std::round(std::max(time, 0.0) * 1e6) / 1e6; }
@@ -95,11 +96,6 @@ void ProcessRecorder::end_pause(double time) {
     incident.pause_seconds = time - incident.time;
     changes_.incidents = true;
   }
-  note_end_of_pause(time);
-}
-
-void ProcessRecorder::note_end_of_pause(double time) {
-  constexpr double kRoundingMargin = 1e-6;
   last_pause_ended_ = std::max(last_pause_ended_, time + kRoundingMargin);
 }
 
@@ -111,7 +107,8 @@ void ProcessRecorder::add_to_pause_of_join(TimeRange lost) {
     if (incident.changes_membership() && incident.time == join->time)
       incident.pause_seconds += lost.end - lost.begin;
   }
-  note_end_of_pause(std::max(lost.end, join->time + join->pause_seconds));
+  last_pause_ended_ =
+      std::max({last_pause_ended_, lost.end, join->time + join->pause_seconds + kRoundingMargin});
   changes_.incidents = true;
 }
 
@@ -128,7 +125,7 @@ void ProcessRecorder::add_pause(TimeRange pause, bool has_averaged) {
     }
     changes_.incidents = true;
   }
-  note_end_of_pause(pause.end);
+  last_pause_ended_ = std::max(last_pause_ended_, pause.end + kRoundingMargin);
   if (has_averaged) last_mean_ended_ = pause.end;
 }
 

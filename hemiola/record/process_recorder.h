@@ -53,7 +53,6 @@ class ProcessRecorder {
   template <class AddPart>
   void spread(TimeRange range, const AddPart& add_part);
   double suspended_share(TimeRange range) const;
-  void note_end_of_pause(double time);
 
   ProcessRecord process_;
   Changes changes_;

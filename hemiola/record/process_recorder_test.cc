@@ -72,7 +72,7 @@ TEST(ProcessRecorder, The_pause_of_a_join_neither_lasts_until_the_next_change_no
     recorder.add_incident({Incident::Kind::left, next_began, 1, 61 - next_began});
     recorder.end_pause(62);
     EXPECT_EQ(recorder.process().incidents[0].pause_seconds, 32);
-    EXPECT_NEAR(recorder.process().incidents[1].pause_seconds, next_began == 60 ? 2 : 12, 1e-5);
+    EXPECT_EQ(recorder.process().incidents[1].pause_seconds, next_began == 60 ? 2 : 12);
   }
 }
 
