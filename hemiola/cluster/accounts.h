@@ -63,7 +63,8 @@ class Accounts {
   // Its work for the whole job has hung. A leader must call this for itself before its last
   // heartbeat, because its successor has not counted that time.
   void charge_service(uint64_t machine, NodeId node);
-  // It has made the steps longer, by so much altogether. That cancels its credit.
+  // It has made the steps longer, by so much altogether. That cancels its credit. Even 0 s cost
+  // the minimum, which grows each time, so that a machine cannot come and go without pause.
   void charge_slowdown(NodeId node, double seconds);
 
   // How much longer a node that is no member must wait.

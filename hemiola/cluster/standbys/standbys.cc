@@ -310,7 +310,7 @@ bool Standbys::is_confirmed(Record& record, const Verdict& verdict, Instant now)
 }
 
 void Standbys::dismiss(Record& record, const Verdict& verdict, Instant now) {
-  if (verdict.gives_way) {  // it may come back whenever it would help
+  if (verdict.gives_way) {  // nothing was measured, so it only waits for the minimum
     for (const NodeId node : record.nodes) accounts_.charge_slowdown(node, 0);
     return forget_measurements(record.machine);
   }
