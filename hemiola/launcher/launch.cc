@@ -61,8 +61,7 @@ void warn_of_orphaned_nodes(const runtime::NodeSetup& setup) {
 }
 
 std::array<uint64_t, 4> progress_of_checkpoint(const Manifest& manifest) {
-  const std::string& note = manifest.program_note;
-  return {manifest.epoch(), note.empty() ? 0 : runtime::decode_state_note(note).open.step,
+  return {manifest.epoch(), runtime::steps_in_state_note(manifest.program_note),
           manifest.progress_log->pass(), manifest.progress_log->done().size()};
 }
 

@@ -98,7 +98,7 @@ bool has_checkpoint_of(uint64_t steps, const std::string& folder, const ResumeFl
   if (!newest) return false;
   const Manifest& manifest = newest->manifest;
   if (manifest.sequence > resumed.number && manifest.sequence <= resumed.last) return false;
-  return decode_state_note(manifest.program_note).open.step >= steps;
+  return steps_in_state_note(manifest.program_note) >= steps;
 }
 
 }  // namespace

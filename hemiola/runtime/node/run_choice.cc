@@ -214,8 +214,8 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   if (const size_t blocks = manifest.blocks_done_in_epoch(); blocks > 0) {
     text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
   }
-  if (!manifest.program_note.empty())
-    text += fmt::format(", after step {}", decode_state_note(manifest.program_note).open.step);
+  if (const uint64_t steps = steps_in_state_note(manifest.program_note); steps > 0)
+    text += fmt::format(", after step {}", steps);
   // Without a frontend the scheme is not known yet, because it depends on what the user's program
   // declares on the nodes.
   const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";

@@ -19,4 +19,8 @@ StateNote decode_state_note(const std::string& bytes) {
   throw Error("the record of the steps in the checkpoint is damaged; resume from an older one");
 }
 
+uint64_t steps_in_state_note(const std::string& bytes) {
+  return bytes.empty() ? 0 : decode_state_note(bytes).open.step;
+}
+
 }  // namespace hemiola::runtime

@@ -23,4 +23,7 @@ uint64_t digest_of(const ExactModel& model, const std::string& identity);
 // Throws Error if the bytes are damaged.
 StateNote decode_state_note(const std::string& bytes);
 
+// The steps that were complete. A program without steps writes no note, which gives 0.
+uint64_t steps_in_state_note(const std::string& bytes);
+
 }  // namespace hemiola::runtime
