@@ -117,4 +117,6 @@ def memory(report: Report, quick: bool) -> None:
     for name, peak in peaks.items():
         report.log(f"  {name}: {peak / 1e6:.0f} MB, or plain PyTorch plus {beyond[name]:.2f} x the "
                    "size of the parameters")
-    report.result("memory_beyond_plain", max(beyond.values()), "x", "<=3.5")
+    report.result("memory_beyond_plain", beyond[names[pids[1]]], "x", "<=3.5")
+    # The goal is 3.5 here too, but a snapshot with AdamW's state adds 3.
+    report.result("memory_beyond_plain_in_a_join", max(beyond.values()), "x", "<=6.5")
