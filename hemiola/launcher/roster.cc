@@ -126,13 +126,18 @@ MachineStatus Roster::describe(const Machine& machine) const {
                                         : "");
   }
   if (machine.is_dismissed) set(standby, "");
+  std::vector<uint32_t> idle;
   for (const auto& [node, p] : processes_) {
     if (p.machine != id || !p.state.running) continue;
     status.nodes.push_back(node);
     const NodeReport& report = p.state.report;
     const bool is_participant =
         membership_.has(NodeId{node}, p.state.instance) && !p.state.becomes_standby();
-    if (is_participant && !membership_.leaves(NodeId{node})) set(training, "");
+    if (is_participant && !membership_.leaves(NodeId{node})) {
+      set(training, "");
+    } else {
+      idle.push_back(node);
+    }
     if (status.state == training) continue;
     if (report.awaits_code && report.outcome) {
       set(refused, first_line(report.outcome->reason));
@@ -149,6 +154,8 @@ MachineStatus Roster::describe(const Machine& machine) const {
       set(starting, "its program has not called join() yet");
     }
   }
+  if (!idle.empty() && status.state == training)
+    status.reason = fmt::format("except for node {}", fmt::join(idle, ", node "));
   if (machine.status.is_uploading && status.state == training)
     status.reason = "it is sending files to the launcher";
   if (!machine.is_admitted) set(starting, "its links are being tested");

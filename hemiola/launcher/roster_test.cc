@@ -560,6 +560,23 @@ TEST_F(TwinMachines, Nodes_know_their_machine_by_the_name_that_the_launcher_gave
   EXPECT_EQ(roster_.overview().at(1).domain, domain_of_address(address));
 }
 
+TEST(Roster, A_machine_that_trains_names_its_nodes_that_do_not) {
+  Roster roster({}, kSilenceLimit, {});
+  report(roster, {.machine = 1, .name = "vm", .slots = 3});
+  roster.update({});
+  roster.begin(1, {}, 3);
+  std::vector<Member> members;
+  for (uint32_t node = 0; node < 3; ++node) {
+    roster.start({.place = {.self = NodeId{node}, .instance = node + 1}});
+    members.push_back({.node = NodeId{node}, .instance = node + 1});
+  }
+  roster.on_proposal({1, Generation{0}, {Generation{1}, members}}, {});
+  EXPECT_EQ(roster.overview().at(0).reason, "");
+  roster.on_proposal({1, Generation{1}, {Generation{2}, {members[0]}}}, {});
+  EXPECT_EQ(roster.overview().at(0).state, MachineState::training);
+  EXPECT_EQ(roster.overview().at(0).reason, "except for node 1, node 2");
+}
+
 TEST_F(TwinMachines, The_other_machines_learn_of_a_refusal) {
   report_second(
       {.instance = 2,
