@@ -82,11 +82,13 @@ std::vector<uint32_t> LocalPlanner::divide(uint32_t micro_batches, Instant now) 
   const auto slow_nodes = static_cast<size_t>(
       std::ranges::count_if(order, [&](uint32_t n) { return !gets_work(nodes_[n], longest); }));
 
-  // A lag of up to a step changes no share, so equal nodes get equal ones.
+  // A lag of up to a step changes no share, so equal nodes get equal ones. If the rounds wait for a
+  // late node anyway, moving its share saves little time, and two shares make only one update.
+  const double tolerated_steps = rounds_ == Rounds::need_each_node_sometimes ? kLookAhead + 2 : 1;
   double tolerated = INFINITY;
   for (const Node& node : nodes_) {
     if (gets_work(node, longest) && (node.speed.seconds() > 0 || longest == 0))
-      tolerated = std::min(tolerated, seconds_left(node, now) + longest / 2);
+      tolerated = std::min(tolerated, seconds_left(node, now) + tolerated_steps * longest / 2);
   }
 
   const bool is_lockstep = rounds_ == Rounds::need_all_nodes;

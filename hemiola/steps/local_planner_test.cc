@@ -46,6 +46,16 @@ TEST_F(LocalPlannerTest, A_node_that_falls_behind_gets_no_shares_until_it_catche
   EXPECT_GE(sizes_[6 + LocalPlanner::kLookAhead][2], 2u);
 }
 
+TEST_F(LocalPlannerTest, A_node_that_the_rounds_wait_for_keeps_its_shares_through_a_short_stall) {
+  planner_ = {3, {}, Rounds::need_each_node_sometimes};
+  set_seconds({1, 1, 1});
+  begin(2, 0);
+  for (uint64_t step = 0; step < 12; ++step) begin(0, step), begin(1, step);
+  EXPECT_EQ(sizes_[3], (Sizes{2, 2, 2}));
+  EXPECT_EQ(sizes_[4], (Sizes{2, 2, 2}));
+  EXPECT_EQ(sizes_[13], (Sizes{3, 3, 0}));
+}
+
 TEST_F(LocalPlannerTest, A_new_node_gets_one_micro_batch_and_does_not_run_ahead_without_work) {
   set_seconds({1, 1, 0});
   begin(0, 0);
