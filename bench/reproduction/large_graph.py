@@ -78,11 +78,13 @@ def large_graph(lab):
         lines(f"{n} simulated nodes", "seconds", "MRR",
               {p: training_curve(run) for p, run in runs.items()}, target)
         for n, runs in simulated.items()]
+    intent_wins = f"under {BOUNDED}, intent reaches the target sooner than static"
     return Finding(svg([panels]), tables, {
         f"with {LIMIT_MB} MB, one node and the replicas of `merge` are refused":
             is_out_of_memory(lab, limited)
             and is_out_of_memory(lab, [*limited, "--nodes=4", "sync.scheme=merge"]),
         f"no real node takes more than {LIMIT_MB} MB":
             all(run["peak_mb"] <= LIMIT_MB for run in real.values()),
-        f"under {BOUNDED}, intent reaches the target sooner than static":
-            all(seconds(runs["intent"]) < seconds(runs["static"]) for runs in bounded.values())})
+        intent_wins:
+            all(seconds(runs["intent"]) < seconds(runs["static"]) for runs in bounded.values())},
+        refuted=[intent_wins])
