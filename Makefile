@@ -34,11 +34,11 @@ bench-peers:   # the estimators compared with other libraries; ARGS="clicks -r 1
 	scripts/bench_peers.sh $(ARGS)
 
 format:
-	git ls-files '*.h' '*.cc' | xargs clang-format-14 -i
+	git ls-files '*.h' '*.cc' | xargs clang-format-22 -i
 
 tidy:          # style and types; clang-tidy checks only changed files unless FILES=--all
 	python3 tests/tidy.py
-	git ls-files '*.h' '*.cc' | xargs clang-format-14 --dry-run -Werror
+	git ls-files '*.h' '*.cc' | xargs clang-format-22 --dry-run -Werror
 	scripts/lint_python.sh
 	scripts/clang_tidy.sh $(FILES)
 

@@ -4,10 +4,10 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python>=3.11,<3.14
+  - python=3.14
   - pip
-  - gxx>=12
-  - cmake>=3.25
+  - gxx>=16
+  - cmake>=4.4
   - ninja
   - bzip2
   - cli11

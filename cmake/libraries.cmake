@@ -43,5 +43,5 @@ if(missing)
   message(FATAL_ERROR "Hemiola needs libraries that are missing or too old: ${missing}. Install "
     "them in one of these ways, and try again.\n"
     "  on any Linux:       conda env create -f environment.yml && conda activate hemiola\n"
-    "  on Debian, as root: scripts/setup.sh --python\n")
+    "  on Debian, as root: scripts/setup.sh\n")
 endif()

@@ -8,7 +8,7 @@ add_library(hemiola_library INTERFACE)
 add_library(hemiola::hemiola ALIAS hemiola_library)
 set_target_properties(hemiola_library PROPERTIES EXPORT_NAME hemiola)
 target_link_libraries(hemiola_library INTERFACE hemiola_launcher)
-target_compile_features(hemiola_library INTERFACE cxx_std_20)
+target_compile_features(hemiola_library INTERFACE cxx_std_23)
 target_include_directories(hemiola_library SYSTEM INTERFACE
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 

@@ -1,10 +1,11 @@
 # What the wheel holds beside python/hemiola: the program, and the module hemiola._core.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(NOT CMAKE_HOST_SYSTEM_NAME STREQUAL "Linux")
   message(FATAL_ERROR "Hemiola runs on Linux only: on Windows use WSL, on macOS a container.")
 endif()
 project(hemiola_python LANGUAGES CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(HEMIOLA_BUILT "" CACHE PATH "a folder in which the program is built already")
 

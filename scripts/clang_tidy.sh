@@ -45,8 +45,7 @@ done >"$units/list"
 
 # The build's compile_commands.json is of no use here, because it has GCC's precompiled headers.
 # Compiler warnings are left to the build.
-# clang-tidy 14, which would match our clang-format, cannot parse all of the code.
 # shellcheck disable=SC2016
-xargs -r -n 1 -P "$(nproc)" sh -c 'clang-tidy-19 --quiet --config-file=.clang-tidy \
-  --header-filter="^(\./)?(apps|hemiola|include)/" "$1" -- -xc++ -std=c++20 \
+xargs -r -n 1 -P "$(nproc)" sh -c 'clang-tidy-22 --quiet --config-file=.clang-tidy \
+  --header-filter="^(\./)?(apps|hemiola|include)/" "$1" -- -xc++ -std=c++23 \
   -w -fno-caret-diagnostics -Iinclude -I. -Iapps -DHEMIOLA_VERSION=\"0\"' sh <"$units/list"

@@ -16,7 +16,7 @@ case "${1:-}" in
     ;;
 esac
 if [ -z "${HEMIOLA_PROGRAM:-}" ]; then
-  scripts/setup.sh --python
+  scripts/setup.sh
   scripts/build.sh hemiola
   HEMIOLA_PROGRAM=build/hemiola
 fi

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Installs what is missing on Debian 12 or newer. If nothing is missing, it does nothing.
+# Installs the packages that are missing on Debian 12 or newer. Debian 12 lacks the required releases
+# of GCC, CMake and Python, so they are not among them; environment.yml is one way to get those.
 #
-#   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
-#   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments
+#   scripts/setup.sh          for the program and its demo: libraries, WordNet's files
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, Fashion-MNIST
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
@@ -10,21 +10,19 @@
 #                             Slurm, Open MPI and OpenSSH for the tests of launchers
 set -eu
 
-packages="g++ ccache cmake make ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
+packages="ccache make ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
   zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev libxxhash-dev wordnet-base"
-python="python3-dev python3-venv"
-tests="git libgtest-dev dataset-fashion-mnist iproute2 nftables zstd $python"
+tests="git libgtest-dev dataset-fashion-mnist iproute2 nftables zstd"
 browser="chromium chromium-driver fonts-inter"
-dev="clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19
+dev="clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22
   slurm-wlm openmpi-bin openssh-client openssh-server webp"
 case "${1:-}" in
   "") ;;
-  --python) packages="$packages $python" ;;
   --tests) packages="$packages $tests" ;;
   --browser) packages="$packages $tests $browser" ;;
   --dev) packages="$packages $tests $dev" ;;
   *)
-    echo "setup.sh: unknown argument '$1'; use --python, --tests, --browser or --dev" >&2
+    echo "setup.sh: unknown argument '$1'; use --tests, --browser or --dev" >&2
     exit 2
     ;;
 esac

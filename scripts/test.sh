@@ -8,4 +8,5 @@
 set -eu
 cd "$(dirname "$0")/.."
 scripts/setup.sh --tests
-exec /usr/bin/python3 tests/runner/run_suites.py "$@"
+python="$(scripts/python_env.sh --python)"
+exec "$python" tests/runner/run_suites.py "$@"

@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 name="${1:-quick}"
-scripts/setup.sh --python
+scripts/setup.sh
 scripts/build.sh hemiola
 scripts/python_env.sh quick
 [ "$name" = quick ] || scripts/python_env.sh "$name"

@@ -38,7 +38,7 @@ def build(name, compiler, *libraries):
     """Compiles the benchmark of another library. Returns its path, or None if that fails."""
     program = OUT / f"allreduce_{name}"
     source = ROOT / f"bench/peers/allreduce_{name}.cc"
-    command = [compiler, "-std=c++20", "-O3", f"-I{ROOT}", str(source), "-o", str(program),
+    command = [compiler, "-std=c++23", "-O3", f"-I{ROOT}", str(source), "-o", str(program),
                *libraries]
     if not shutil.which(compiler):
         print(f"skipped {name}: {compiler} is not installed")

@@ -12,6 +12,7 @@ import argparse
 import contextlib
 import ctypes
 import functools
+import importlib.util
 import multiprocessing
 import os
 import re
@@ -119,6 +120,8 @@ def main():
             passed &= frame_memory()
         elif name != "large" and not args.data.exists():
             print(f"{name} is skipped: there are no data in {args.data} (--data)")
+        elif name == "words" and not importlib.util.find_spec("gensim"):
+            print(f"{name} is skipped: it needs gensim from conda-forge")
         else:
             repeats = 1 if name == "large" else args.repeats
             passed &= compare(name, getattr(tasks, name)(args.data), repeats)

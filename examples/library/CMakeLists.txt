@@ -1,5 +1,5 @@
 # Programs on the installed library; docs/guides/own-programs.md explains them.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(examples CXX)
 find_package(hemiola 0.5 REQUIRED)
 

@@ -20,16 +20,20 @@ def fit_word2vec(sentences):
     return hm.Word2Vec(vector_size=16, sample=0, workers=1).fit(sentences)
 
 
-def test_words_of_a_topic_are_near_and_gensim_agrees():
+def test_words_of_a_topic_are_near():
     model = pickle.loads(pickle.dumps(fit_word2vec(SENTENCES)))
     assert {word[0] for word, _ in model.most_similar("A1", topn=9)} == {"A"}
-    query = ["A1", "b1"], ["A2"]
-    assert dict(model.most_similar(*query, topn=9)) == pytest.approx(
-        dict(model.to_gensim().most_similar(*query, topn=9)), abs=1e-5)
     assert model.score([("A1", "A2", 9), ("A1", "b2", 1), ("A1", "?", 5)]) == pytest.approx(1)
     assert model.most_similar(model["A1"])[0] == ("A1", pytest.approx(1))
     with pytest.raises(hm.Error, match="'z' is not in the vocabulary"):
         model.most_similar("z")
+
+
+def test_gensim_finds_the_same_words():
+    pytest.importorskip("gensim", reason="needs gensim from conda-forge")
+    model, query = fit_word2vec(SENTENCES), (["A1", "b1"], ["A2"])
+    assert dict(model.most_similar(*query, topn=9)) == pytest.approx(
+        dict(model.to_gensim().most_similar(*query, topn=9)), abs=1e-5)
 
 
 def test_each_form_of_text_gives_the_same_vectors():

@@ -225,7 +225,7 @@ def test_the_installed_headers_are_self_contained(prefix):
     include = prefix / "include"
     unit = "".join(f"#include <{path.relative_to(include)}>\n"
                    for path in sorted(include.rglob("*.h")))
-    call("c++", "-std=c++20", "-fsyntax-only", "-DHEMIOLA_SIMD=baseline", f"-I{include}", "-xc++",
+    call("c++", "-std=c++23", "-fsyntax-only", "-DHEMIOLA_SIMD=baseline", f"-I{include}", "-xc++",
          "-", input=unit)
 
 

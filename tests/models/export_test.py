@@ -182,7 +182,7 @@ def test_safetensors_is_exported_as_one_file_in_row_order(trained):
     assert rows_of(values, 5) == model_rows(trained.folder / "runs/job/1/model")
 
 
-def test_the_safetensors_and_gensim_packages_can_read_the_exports(trained):
+def test_the_safetensors_package_can_read_the_exports(trained):
     numpy = pytest.importorskip("numpy")
     safetensors = pytest.importorskip("safetensors.numpy")
     rows = model_rows(trained.folder / "runs/job/1/model")
@@ -191,7 +191,11 @@ def test_the_safetensors_and_gensim_packages_can_read_the_exports(trained):
     assert tensors["factors"].tolist() == rows
     shard = safetensors.load_file(largest_shard(trained.folder / "runs/job/1/model"))
     assert shard["keys"].dtype == numpy.uint32
-    gensim = pytest.importorskip("gensim.models")
+
+
+def test_gensim_can_read_the_exports(trained):
+    gensim = pytest.importorskip("gensim.models", reason="needs gensim from conda-forge")
+    rows = model_rows(trained.folder / "runs/job/1/model")
     for to, binary in [("word2vec", False), ("word2vec-binary", True)]:
         export(trained, "--to", to, "--out", "vectors")
         vectors = gensim.KeyedVectors.load_word2vec_format(trained.folder / "vectors",

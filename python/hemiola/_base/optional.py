@@ -8,4 +8,6 @@ def import_optional(module, feature):
         return importlib.import_module(module)
     except ModuleNotFoundError:
         package = module.partition(".")[0]
-        raise ImportError(f"{feature} needs {package}: pip install {package}") from None
+        # PyPI has no build of gensim for Python 3.14.
+        install = "conda install -c conda-forge" if package == "gensim" else "pip install"
+        raise ImportError(f"{feature} needs {package}: {install} {package}") from None

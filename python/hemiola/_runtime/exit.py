@@ -1,7 +1,7 @@
 """Ends the open run when the script ends: it finishes after success, and fails otherwise.
 
 Finishing may call the model's `save`, so Python must still work. But exit handlers are not told why
-it exits. An uncaught exception is in `sys.last_value`. A SystemExit leaves no trace, except that
+it exits. An uncaught exception is in `sys.last_exc`. A SystemExit leaves no trace, except that
 the interpreter reads its `code` outside any Python function, so we watch that attribute.
 """
 
@@ -15,7 +15,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable
-from typing import NamedTuple, NoReturn
+from typing import NamedTuple
 
 from .. import _core
 from .engine import JobEnded
@@ -24,7 +24,7 @@ from .engine import JobEnded
 class _OpenRun(NamedTuple):
     end: Callable[[BaseException | None], None]
     thread: threading.Thread
-    earlier_exception: int  # the id() of sys.last_value when the run began
+    earlier_exception: int  # the id() of sys.last_exc when the run began
 
 
 _open_run: _OpenRun | None = None
@@ -46,7 +46,7 @@ def end_with_script(end: Callable[[BaseException | None], None]) -> None:
     """Arranges for `end` to get the exception that ends the script, or None."""
     global _open_run
     _watch_for_exit()
-    _open_run = _OpenRun(end, threading.current_thread(), id(getattr(sys, "last_value", None)))
+    _open_run = _OpenRun(end, threading.current_thread(), id(getattr(sys, "last_exc", None)))
 
 
 def end_open_run() -> None:
@@ -55,7 +55,7 @@ def end_open_run() -> None:
     run, _open_run = _open_run, None
     if run is None:
         return
-    last = getattr(sys, "last_value", None)
+    last = getattr(sys, "last_exc", None)
     if run.thread is not threading.current_thread():  # its exceptions are not visible here
         run.end(RuntimeError("a thread has left its run open; use `with hemiola.join()`"))
     elif _final_exit:
@@ -97,10 +97,3 @@ def _watch_for_exit() -> None:
 
     attributes["code"] = property(read_code, code.__set__, code.__delete__, code.__doc__)
     ctypes.pythonapi.PyType_Modified(ctypes.py_object(SystemExit))
-
-    # Before Python 3.12, sys.exit() creates no exception object unless the exception is caught.
-    if sys.version_info < (3, 12):
-        @functools.wraps(sys.exit)
-        def exit_with_object(status: object = None, /) -> NoReturn:
-            raise SystemExit(status)
-        sys.exit = exit_with_object

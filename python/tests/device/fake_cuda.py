@@ -78,7 +78,7 @@ def why_unavailable():
 def _build_into(folder):
     # Exported templates would replace those of every other library.
     (exports := folder / "exports").write_text("{ global: cu*; __cuda*; fake_cuda_*; local: *; };")
-    subprocess.run([os.environ.get("CXX", "c++"), "-std=c++20", "-Wall", "-shared", "-fPIC",
+    subprocess.run([os.environ.get("CXX", "c++"), "-std=c++23", "-Wall", "-shared", "-fPIC",
                     f"-Wl,-soname,libcuda.so.1,--version-script={exports}", f"-I{_ROOT}",
                     *(f"-isystem{path}" for path in _headers()), _FOLDER / "runtime/runtime.cc",
                     "-o", folder / "libcuda.so.1"], check=True)
