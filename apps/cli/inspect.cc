@@ -24,7 +24,7 @@ std::string short_text(double value) { return fmt::format("{:.6g}", value); }
 
 // REQUIRES: the file exists.
 std::string modification_time_text(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   tm parts{};
   char text[40] = "";
   if (::stat(path.c_str(), &info) != 0 || !::gmtime_r(&info.st_mtime, &parts)) return "?";

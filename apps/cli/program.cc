@@ -57,7 +57,7 @@ int job_command(const Command& command) {
   if (const auto& resume = command.config.resume; guessed && resume) {
     const std::string& out = command.config.folder;
     const std::string run = !resume->empty() && resume != kResumeIfAny ? *resume
-                            : !out.empty()                             ? out
+                            : !out.empty() ? out
                                            : "runs/" + guessed->text.last("job.name");
     keep_inferred_settings(resolve_run(run, has_checkpoint) + "/job.toml", guessed->text);
   }

@@ -51,9 +51,7 @@ TEST_F(RatingAnswers, An_item_that_similar_users_chose_may_rank_above_a_higher_r
 TEST_F(RatingAnswers, An_id_that_is_not_in_the_training_data_is_reported) {
   EXPECT_EQ(test::error_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
   EXPECT_EQ(test::error_of([&] { ask({.user = "9"}, {"9"}); }), "no user 9 in the training data");
-  EXPECT_EQ(test::error_of([&] {
-              ask({.user = "0", .item = "3"}, {"0", "3"});
-            }),
+  EXPECT_EQ(test::error_of([&] { ask({.user = "0", .item = "3"}, {"0", "3"}); }),
             "no item 3 in the training data");
 }
 

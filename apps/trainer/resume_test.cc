@@ -20,9 +20,8 @@ Manifest manifest_of(const Job& job) {
 TEST(Resume, A_checkpoint_with_different_settings_is_rejected_and_the_setting_is_named) {
   const Manifest m = manifest_of(job_of({"model.dim=8", "train.learning_rate=0.1"}));
   require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.1"}));
-  EXPECT_EQ(test::error_of([&] {
-              require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.2"}));
-            }),
+  EXPECT_EQ(test::error_of(
+                [&] { require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.2"})); }),
             "the checkpoint was written with train.learning_rate = 0.1, but this job has 0.2; "
             "resume with the same value, or start without --resume");
   EXPECT_NE(test::error_of([&] {

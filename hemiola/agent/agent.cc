@@ -632,9 +632,8 @@ class Agent {
     if (output_) pass_on_output(has_ended);
     if (store_) {
       store_->set_restored_routes(gateway_.restored_routes());
-      store_->serve([this](const MembershipFrame& p) {
-        send(Proposal{attempt_, p.after, p.membership});
-      });
+      store_->serve(
+          [this](const MembershipFrame& p) { send(Proposal{attempt_, p.after, p.membership}); });
     }
     net::SocketAddress from;
     while (net::Fd asker = listener_.accept(from)) requests_.push_back({std::move(asker)});

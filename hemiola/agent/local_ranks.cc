@@ -33,17 +33,15 @@ LocalRanks::LocalRanks(const std::string& file, const std::string& run_id,
 
 bool LocalRanks::are_shared() const {
   constexpr off_t kMostRanks = 1 << 16;
-  struct flock bytes {
-    .l_type = F_WRLCK, .l_start = static_cast<off_t>(first_byte_), .l_len = kMostRanks
-  };
+  struct flock bytes{
+      .l_type = F_WRLCK, .l_start = static_cast<off_t>(first_byte_), .l_len = kMostRanks};
   return ::fcntl(file_.get(), F_OFD_GETLK, &bytes) == 0 && bytes.l_type != F_UNLCK;
 }
 
 uint32_t LocalRanks::of_slot(uint32_t slot) {
   for (uint32_t rank = ranks_.empty() ? 0 : ranks_.back() + 1; ranks_.size() <= slot; ++rank) {
-    struct flock byte {
-      .l_type = F_WRLCK, .l_start = static_cast<off_t>(first_byte_ + rank), .l_len = 1
-    };
+    struct flock byte{
+        .l_type = F_WRLCK, .l_start = static_cast<off_t>(first_byte_ + rank), .l_len = 1};
     if (::fcntl(file_.get(), F_OFD_SETLK, &byte) == 0 || errno != EAGAIN) ranks_.push_back(rank);
   }
   return ranks_[slot];

@@ -21,7 +21,7 @@ constexpr Duration kScanInterval = milliseconds(250), kUploadRetryInterval = sec
 constexpr size_t kMaxKeptFiles = 512;  // leaves descriptors for the links
 
 Instant change_time(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   ::stat(path.c_str(), &info);
   return Instant{info.st_ctim.tv_sec * 1'000'000'000 + info.st_ctim.tv_nsec};
 }

@@ -28,14 +28,14 @@ namespace {
 constexpr int kPumpIdleMs = 500, kPumpEndingMs = 2;
 
 bool can_block(int fd) {
-  struct stat file {};
+  struct stat file{};
   return ::isatty(fd) == 1 ||
          (::fstat(fd, &file) == 0 && (S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode)));
 }
 
 bool are_one_file(int a, int b) {
-  struct stat x {};
-  struct stat y {};
+  struct stat x{};
+  struct stat y{};
   return ::fstat(a, &x) == 0 && ::fstat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 

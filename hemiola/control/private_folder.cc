@@ -27,7 +27,7 @@ void remove_abandoned_folders(const std::string& parent) {
   for (const std::string& name : names_in(parent)) {
     if (!name.starts_with(kFolderPrefix)) continue;
     const std::string folder = parent + "/" + name;
-    struct stat info {};
+    struct stat info{};
     if (::lstat(folder.c_str(), &info) != 0 || info.st_uid != ::geteuid()) continue;
     const net::Fd file(::open((folder + kLockFile).c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW));
     std::error_code ignored;
@@ -67,7 +67,7 @@ std::string folder_of_user(const std::string& parent) {
                                          n == 0 ? "" : fmt::format(".{}", n));
     if (::mkdir(path.c_str(), S_IRWXU) == 0) return path;
     if (errno != EEXIST) throw_cannot_make_folder(parent);
-    struct stat info {};
+    struct stat info{};
     if (::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == ::geteuid() &&
         (info.st_mode & (S_IRWXG | S_IRWXO)) == 0)
       return path;

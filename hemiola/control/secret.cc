@@ -42,7 +42,7 @@ std::string random_secret() {
 }
 
 std::string read_secret_file(const std::string& file) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(file.c_str(), &info) != 0) {
     throw Error("cannot open the secret file " + file + ": " + errno_text(errno));
   }

@@ -76,7 +76,7 @@ void raise_limit_of_open_files() {
 
 void request_stack_trace() {
   const int signal = SIGRTMAX - 1;
-  struct sigaction action {};
+  struct sigaction action{};
   if (::sigaction(signal, nullptr, &action) == 0 && action.sa_handler != SIG_DFL) ::raise(signal);
 }
 

@@ -75,7 +75,7 @@ std::string as_file_name(std::string text) {
 }
 
 uint64_t file_version(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return 0;
   return mix(mix(info.st_ino, info.st_size), info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
 }
@@ -83,7 +83,7 @@ uint64_t file_version(const std::string& path) {
 uint64_t OutgoingFiles::add(const std::string& path, const net::Fd& kept) {
   net::Fd fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
   if (!fd && kept) fd = net::Fd(::fcntl(kept.get(), F_DUPFD_CLOEXEC, 0));
-  struct stat info {};
+  struct stat info{};
   if (!fd || ::fstat(fd.get(), &info) != 0)
     throw Error("cannot read " + path + ": " + error_text(errno));
   files_.push_back(std::move(fd));

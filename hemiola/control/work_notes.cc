@@ -40,7 +40,7 @@ std::string item_name(const WorkNote& note) {
 WorkNote* map_inherited_notes() {
   const char* text = std::getenv(kWorkNotesVariable);
   int fd = -1;
-  struct stat info {};
+  struct stat info{};
   if (text == nullptr || !parse_all(std::string(text), fd) || ::fstat(fd, &info) != 0 ||
       info.st_size != kNotesBytes) {
     return nullptr;

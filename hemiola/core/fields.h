@@ -27,17 +27,15 @@
 namespace hemiola {
 
 template <class T>
-requires requires(T& value) { value.fields(); }
-auto fields_of(T& value) { return value.fields(); }
+  requires requires(T& value) { value.fields(); }
+auto fields_of(T& value) {
+  return value.fields();
+}
 
 template <class T>
-concept HasFields = requires(T& value) {
-  fields_of(value);
-};
+concept HasFields = requires(T& value) { fields_of(value); };
 template <class T>
-concept HasOwnCoding = requires(Reader& in) {
-  T::decode(in);
-};
+concept HasOwnCoding = requires(Reader& in) { T::decode(in); };
 template <class T>
 concept IsSentAsBytes = Packed<T> && !HasFields<T> && !HasOwnCoding<T>;
 

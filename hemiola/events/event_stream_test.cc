@@ -119,7 +119,9 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   second.emit(Progress{});
   first.emit(EpochFinished{summary_for_test().epochs[0], 2});
   second.emit(NodesChanged{2, 1, 1, 0});
-  { const ScopedActivity saving(first, ActivityStarted::Kind::saving, 8); }
+  {
+    const ScopedActivity saving(first, ActivityStarted::Kind::saving, 8);
+  }
   first.emit(ModelSaved{"m", 8});
   first.emit(CheckpointSaved{"c"});
   first.emit(NodeKilled{1, 9});

@@ -60,7 +60,7 @@ BigBytes BigBytes::mapped(const std::string& path, uint64_t size) {
   file.mapped_ = true;
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) file.fail("open", errno);
-  struct stat info {};
+  struct stat info{};
   const int error = ::fstat(fd, &info) != 0 ? errno : 0;
   void* data = MAP_FAILED;
   const bool size_matches = error == 0 && static_cast<uint64_t>(info.st_size) == size;

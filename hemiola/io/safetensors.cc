@@ -206,7 +206,7 @@ void SafetensorsFile::map() {
     throw Error("cannot read " + path_ + ": " + why);
   };
   if (fd < 0) refuse(errno_text(errno));
-  struct stat info {};
+  struct stat info{};
   if (::fstat(fd, &info) != 0) refuse(errno_text(errno));
   if (!S_ISREG(info.st_mode)) refuse("it is not a regular file");
   size_ = static_cast<uint64_t>(info.st_size);

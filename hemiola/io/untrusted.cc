@@ -31,7 +31,7 @@ bool is_special(const fs::file_status& status) {
 
 // Empty if the file is missing.
 std::string identity_of(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0) return "";
   return fmt::format("{} {} {}\n", info.st_ino, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
 }
@@ -60,7 +60,7 @@ int open_regular_file(const std::string& path, int flags) {
   // Opening a device can have effects of its own, so the type is checked before and after.
   if (!is_special(status_of(path))) {
     const int file = ::open(path.c_str(), flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0666);
-    struct stat info {};
+    struct stat info{};
     if (file < 0 || (::fstat(file, &info) == 0 && S_ISREG(info.st_mode))) return file;
     ::close(file);
   }

@@ -35,8 +35,7 @@ std::optional<std::string> output_of_shell(const std::string& command) {
 
 // Anybody may create /tmp/.git, so only a repository of the folder's owner must be obeyed.
 bool is_in_repository_of_its_owner(const fs::path& folder) {
-  struct stat own {
-  }, git{};
+  struct stat own{}, git{};
   ::stat(folder.c_str(), &own);
   for (fs::path up = folder;; up = up.parent_path()) {
     if (::lstat((up / ".git").c_str(), &git) == 0 && (up == folder || git.st_uid == own.st_uid))

@@ -16,7 +16,7 @@ namespace {
 
 // All zero if there is no such file.
 struct stat status_of_path(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   ::stat(path.c_str(), &status);
   return status;
 }

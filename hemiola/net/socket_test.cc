@@ -44,7 +44,7 @@ TEST(Listener, A_socket_file_left_by_a_killed_process_is_taken_over_and_removed_
   ASSERT_EQ(::access(path("b").c_str(), F_OK), 0);
   {
     const Listener listener = Listener::open("unix:" + path("b"));
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(::stat(path("b").c_str(), &info), 0);
     EXPECT_EQ(info.st_mode & 0777, 0600u);
   }

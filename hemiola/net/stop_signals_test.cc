@@ -15,7 +15,9 @@ class StopSignalsTest : public testing::Test {
 TEST_F(StopSignalsTest, The_programs_own_signal_handler_is_restored_afterwards) {
   const auto after_job = [] {
     ::signal(SIGTERM, [](int) { ::_exit(7); });
-    { const StopSignals signals; }
+    {
+      const StopSignals signals;
+    }
     ::raise(SIGTERM);
   };
   EXPECT_EXIT(after_job(), testing::ExitedWithCode(7), "^$");

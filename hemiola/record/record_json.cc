@@ -21,7 +21,7 @@ constexpr double kMaxSeconds = 1e10, kMaxAmount = 1e24;
 template <class T>
 struct NumberField {
   const char* name;
-  double T::*member;
+  double T::* member;
 };
 constexpr NumberField<ProcessUsage> kUsageFields[] = {
     {"bytes_sent", &ProcessUsage::bytes_sent},

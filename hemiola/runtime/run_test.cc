@@ -236,14 +236,8 @@ TEST(UserProgram, Misuse_of_the_api_is_reported_with_an_explanation_and_no_worke
       {"do not `break`", [](hemiola::Run& run) { run.blocks(9, 1).begin(); }},
       {"too late", [](hemiola::Run& run) { run.barrier(), run.table("t", {1}); }},
       {"has no row -1", [](hemiola::Run& run) { run.table("t", {4}).pull({-1}); }},
-      {"each row needs 2",
-       [](hemiola::Run& run) {
-         run.table("t", {4, 2}).push({0}, {1});
-       }},
-      {"4 rows of 0",
-       [](hemiola::Run& run) {
-         run.table("t", {4, 0});
-       }},
+      {"each row needs 2", [](hemiola::Run& run) { run.table("t", {4, 2}).push({0}, {1}); }},
+      {"4 rows of 0", [](hemiola::Run& run) { run.table("t", {4, 0}); }},
       {"5 rows of 1", [](hemiola::Run& run) { run.table("t", {4U + (run.id() > 0)}); }},
       {"each worker needs its own",
        [&](hemiola::Run& run) { run.replica("r", common), run.finish(); }},

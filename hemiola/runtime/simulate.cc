@@ -212,19 +212,19 @@ class Simulator {
     }
     SimulatedNode& process = processes_.emplace_back(
         setup_, work_,
-        SimulatedNode::Options{
-            .cluster = std::move(cluster),
-            .counters =
-                [this, id] {
-                  const sim::NodeCounters& counters = world_->counters(id);
-                  return NodeCounters{counters.bytes_sent, counters.messages_sent, 0};
-                },
-            .now =
-                setup_.config.writes_files ? [this] { return now(); } : std::function<Instant()>(),
-            .attachment = {.flags = setup_.flags,
-                           .joins_later = is_restart,
-                           .before_summary = [this] { report_utilisation(); },
-                           .steps = tuning}});
+        SimulatedNode::Options{.cluster = std::move(cluster),
+                               .counters =
+                                   [this, id] {
+                                     const sim::NodeCounters& counters = world_->counters(id);
+                                     return NodeCounters{counters.bytes_sent,
+                                                         counters.messages_sent, 0};
+                                   },
+                               .now = setup_.config.writes_files ? [this] { return now(); }
+                                                                 : std::function<Instant()>(),
+                               .attachment = {.flags = setup_.flags,
+                                              .joins_later = is_restart,
+                                              .before_summary = [this] { report_utilisation(); },
+                                              .steps = tuning}});
     // All nodes share this process's memory, so they could use the same replica by mistake. The
     // replica of a killed process stays allocated, because its program is unwound only when the
     // simulation ends.

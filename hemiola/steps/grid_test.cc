@@ -143,8 +143,7 @@ class CompressedSteps {
   }
 
   // Returns the relative error of the values from `first_checked` on.
-  double step(
-      const Distort& distort = [](size_t) { return 1; }, uint32_t terms = 8) {
+  double step(const Distort& distort = [](size_t) { return 1; }, uint32_t terms = 8) {
     std::vector<std::vector<float>> gradients(terms, std::vector<float>(kValues));
     std::vector<double> mean(kValues);
     for (std::vector<float>& gradient : gradients) {

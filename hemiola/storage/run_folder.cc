@@ -102,7 +102,7 @@ std::string lock_in(const std::string& folder) { return folder + "/lock"; }
 // atomically, and can be tested without being taken. On a file system without locks, every request
 // succeeds. Returns whether the lock was taken or, for F_OFD_GETLK, whether it could be taken.
 bool lock(int file, int command, short type) {
-  struct flock range {};
+  struct flock range{};
   range.l_type = type;
   range.l_whence = SEEK_SET;
   int result = 0;
@@ -185,8 +185,8 @@ bool RunFolder::open(bool wait) {
     if (lock_ < 0) throw_cannot_write(file, errno);
     const bool is_exclusive = lock_exclusively(lock_);
     if (!is_exclusive && wait) lock(lock_, F_OFD_SETLKW, F_RDLCK);
-    struct stat opened_file {};
-    struct stat file_at_path {};
+    struct stat opened_file{};
+    struct stat file_at_path{};
     const bool is_same_file = ::fstat(lock_, &opened_file) == 0 &&
                               ::stat(file.c_str(), &file_at_path) == 0 &&
                               opened_file.st_ino == file_at_path.st_ino;

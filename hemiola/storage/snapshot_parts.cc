@@ -21,7 +21,7 @@ Bytes map_part(const std::string& folder, const StoredFile& file) {
   const std::string path = folder + "/" + file.name;
   const int fd = open_regular_file(path, O_RDONLY);
   if (fd < 0) throw Error("cannot read " + path + ": " + error_text(errno));
-  struct stat info {};
+  struct stat info{};
   const bool fits = ::fstat(fd, &info) == 0 && std::cmp_equal(info.st_size, file.bytes);
   const size_t size = fits ? file.bytes : 0;
   void* memory = size > 0 ? ::mmap(nullptr, size, PROT_READ, MAP_PRIVATE, fd, 0) : nullptr;

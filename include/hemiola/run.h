@@ -119,7 +119,7 @@ class Run {
   // Registers a variable that outlives an epoch or a step. It must have the same
   // value in all workers, is part of every checkpoint, and must live until finish().
   template <class T>
-  requires std::is_trivially_copyable_v<T>
+    requires std::is_trivially_copyable_v<T>
   void state(const std::string& name, T& variable) {
     state_in_place(name, std::as_writable_bytes(std::span(&variable, 1)));
   }

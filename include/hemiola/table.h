@@ -108,9 +108,8 @@ struct Keys {
   template <std::integral Number>
   Keys(std::initializer_list<Number> keys) : Keys(std::span(keys)) {}
   template <class Range>
-  requires std::integral<std::iter_value_t<decltype(std::declval<Range&>().begin())>> Keys(
-      Range&& keys)
-      : all(static_cast<size_t>(std::ranges::distance(keys))) {
+    requires std::integral<std::iter_value_t<decltype(std::declval<Range&>().begin())>>
+  Keys(Range&& keys) : all(static_cast<size_t>(std::ranges::distance(keys))) {
     Key* to = all.data();
     for (const auto key : keys) *to++ = Key{static_cast<uint64_t>(key)};
   }

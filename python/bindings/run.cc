@@ -151,9 +151,7 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
                           const std::string& data) {
     const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
     return self.open_loop(
-        [&](Run& run) {
-          return run.blocks(count, size, {purpose, shuffle, data});
-        },
+        [&](Run& run) { return run.blocks(count, size, {purpose, shuffle, data}); },
         [](Examples block) { return block.front(); });
   });
   worker.def("add", [](Self self, const std::vector<double>& terms, size_t first) {

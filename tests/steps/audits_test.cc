@@ -462,9 +462,7 @@ Drift job_that_drifts(double step, uint64_t rest_of_node_1 = 0) {
              },
          .hash = [&] { return is_odd ? rest_of_node_1 : 0; },
          .weights =
-             [&] {
-               return ExactModel::Weights{std::bit_cast<uint64_t>(weight), {weight}};
-             }});
+             [&] { return ExactModel::Weights{std::bit_cast<uint64_t>(weight), {weight}}; }});
     for ([[maybe_unused]] const uint64_t number : exact.steps(6'400)) {
       for ([[maybe_unused]] const uint32_t index : exact.micro_batches(4))
         exact.contribute({.tensors = {{&gradient, 1}}, .examples = 1});

@@ -253,9 +253,8 @@ TEST(WithoutEpochs, A_stopped_job_reports_its_steps_so_far_and_a_resumed_one_all
     config.simulation.ns_per_example = 1e6;
     Config stopping = config;
     stopping.stop = stop.get_token();
-    expect_error(ErrorCode::interrupted, [&, framework = is_framework] {
-      simulate(stopping, Stepping{framework, &stop});
-    });
+    expect_error(ErrorCode::interrupted,
+                 [&, framework = is_framework] { simulate(stopping, Stepping{framework, &stop}); });
     const double samples = *summary_in(folder).find("samples")->number();
     EXPECT_TRUE(samples >= 1800 && samples < 3600) << samples;
     config.nodes = 2;

@@ -107,7 +107,7 @@ TEST(StepFaults, So_it_is_with_late_members) {
 }
 
 TEST(StepFaults, Each_defect_of_late_members_is_caught) {
-  const auto is_caught = [](Sabotage sabotage, bool Training::*defect = nullptr) {
+  const auto is_caught = [](Sabotage sabotage, bool Training::* defect = nullptr) {
     Tally tally;
     for (uint64_t seed = 1; seed <= 200; ++seed) {
       Training training = with_long_epochs(seed);

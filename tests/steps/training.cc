@@ -180,10 +180,7 @@ class Trainer {
             .hash = [this] { return std::bit_cast<uint32_t>(model_.learning_rate); },
             .find_non_finite = [this] { return std::isfinite(norm()) ? "" : "weights"; },
             .check_every = 4,
-            .weights =
-                [this] {
-                  return ExactModel::Weights{hash_bytes(bytes()), {norm()}};
-                },
+            .weights = [this] { return ExactModel::Weights{hash_bytes(bytes()), {norm()}}; },
             .rounding = [this] { return training_.rounding; },
             .expects_overflow = [this] { return training_.has_loss_scaler; },
             .precision = training_.precision,

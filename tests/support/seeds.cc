@@ -72,7 +72,7 @@ std::optional<std::string_view> flag(std::string_view name) {
 int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
   hemiola::program_arguments = {argv, static_cast<size_t>(argc)};
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = hemiola::print_replay_command;
   for (const int signal : {SIGABRT, SIGSEGV})
     ::sigaction(signal, &action, &hemiola::previous_handlers[signal]);

@@ -256,7 +256,7 @@ CacheSource cache_source_of_files(const std::vector<std::string>& files, std::st
   CacheSource from;
   std::string paths, versions;
   for (const std::string& file : files) {
-    struct stat info {};
+    struct stat info{};
     if (::stat(file.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return {};
     from.bytes += static_cast<uint64_t>(info.st_size);
     paths += file + "\n";

@@ -101,8 +101,8 @@ TEST_F(Cached, Resident_pages_are_released_when_the_memory_limit_is_reached) {
   options_.memory = 200'000;
   Set set;
   read(set);
-  const auto report_read = memory_limit(
-      options_, [&](DataFields& f) { f("numbers", set.numbers); }, set.numbers.size());
+  const auto report_read =
+      memory_limit(options_, [&](DataFields& f) { f("numbers", set.numbers); }, set.numbers.size());
   EXPECT_EQ(resident(set.numbers), 0U);
   uint64_t sum = 0;
   for (const uint32_t number : set.numbers) sum += number;

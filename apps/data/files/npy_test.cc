@@ -42,7 +42,9 @@ TEST(Npy, Rows_are_written_one_after_the_other) {
 
 TEST(Npy, A_file_that_was_not_committed_leaves_nothing_behind) {
   const test::TempFolder folder;
-  { NpyWriter(folder.path("a.npy"), 1, 1).write(std::vector<float>{1}); }
+  {
+    NpyWriter(folder.path("a.npy"), 1, 1).write(std::vector<float>{1});
+  }
   EXPECT_TRUE(std::filesystem::is_empty(std::filesystem::path(folder.path("a.npy")).parent_path()));
 }
 

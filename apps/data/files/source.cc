@@ -35,7 +35,7 @@ class PlainFile : public Source {
     if (fd_ < 0 && errno == ENOENT)
       throw MissingFile("cannot open " + path + ": " + reason_of(ENOENT));
     if (fd_ < 0) throw Error("cannot open " + path + ": " + reason_of(errno));
-    struct stat info {};
+    struct stat info{};
     if (::fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode)) {
       ::close(fd_);
       throw Error(path + " is a directory, not a file");

@@ -57,10 +57,9 @@ TEST_F(ImagesTest, A_test_set_of_another_shape_or_with_unknown_labels_is_refused
   check_compatible_images(train, "train", grey(3, {2}), "test");
   EXPECT_EQ(test::error_of([&] { check_compatible_images(train, "train", grey(4, {2}), "test"); }),
             "images of test are 4 x 4 x 1, but those of train are 3 x 3 x 1");
-  EXPECT_EQ(test::error_of([&] {
-              check_compatible_images(train, "train", grey(3, {2, 3}), "test");
-            }),
-            "image 1 of test has label 3, but the labels of train go up to 2");
+  EXPECT_EQ(
+      test::error_of([&] { check_compatible_images(train, "train", grey(3, {2, 3}), "test"); }),
+      "image 1 of test has label 3, but the labels of train go up to 2");
 }
 
 TEST_F(ImagesTest, Mnist_is_read_as_published) {

@@ -66,13 +66,9 @@ TEST(TablePlanTest, The_label_column_is_recognised_by_its_name_or_position) {
   EXPECT_EQ(kinds("2001,0.25,0.5\n1999,0.5,0.25\n1987,0.75,1.5\n"), "label number number");
   EXPECT_EQ(kinds("a,b,c\n1,2,3\n2,3,4\n", {{"label", {"a"}}}), "label number number");
   EXPECT_EQ(kinds("1,2,3\n2,3,4\n", {{"label", {"2"}}}), "number label number");
-  EXPECT_EQ(error_of([] {
-              kinds("a,b\n1,2\n2,3\n", {{"label", {"price"}}});
-            }),
+  EXPECT_EQ(error_of([] { kinds("a,b\n1,2\n2,3\n", {{"label", {"price"}}}); }),
             "`data.columns.label` is \"price\", but the columns of FILE are `a`, `b`");
-  EXPECT_EQ(error_of([] {
-              kinds("a,b\n1,x\n2,y\n3,z\n", {{"label", {"b"}}});
-            }),
+  EXPECT_EQ(error_of([] { kinds("a,b\n1,x\n2,y\n3,z\n", {{"label", {"b"}}}); }),
             "column `b` of FILE has 3 distinct values; a label column must be numeric or have two "
             "classes");
 }
@@ -161,9 +157,7 @@ TEST_F(TableTest, A_date_is_encoded_as_day_month_weekday_and_hour) {
 TEST(TablePlanTest, Columns_can_be_left_out) {
   const std::string text = "a,b,c,y\n1,2,3,0\n4,5,6,1\n";
   EXPECT_EQ(kinds(text, {{"ignore", {"a, c"}}}), "left_out number left_out label");
-  EXPECT_EQ(error_of([&] {
-              kinds(text, {{"ignore", {"a,price"}}});
-            }),
+  EXPECT_EQ(error_of([&] { kinds(text, {{"ignore", {"a,price"}}}); }),
             "`data.columns.ignore` is \"price\", but the columns of FILE are `a`, `b`, `c`, `y`");
 }
 

@@ -221,8 +221,8 @@ void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> s
                         Latches& latches) const {
   const float slopes_squared_norm =
       std::inner_product(slopes.begin(), slopes.end(), slopes.begin(), 0.0F);
-  const auto update_row = [&](const Entry& entry, std::span<const float> derivatives)
-      __attribute__((always_inline)) {
+  const auto update_row = [&](const Entry& entry,
+                              std::span<const float> derivatives) __attribute__((always_inline)) {
     const Feature statistics = feature_statistics_[entry.feature];
     const float x = entry.value * statistics.inverse_scale;
     const float root = std::sqrt(entry.row[derivatives.size()] += x * x * slopes_squared_norm);

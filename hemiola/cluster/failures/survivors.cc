@@ -191,7 +191,7 @@ Survivors count_survivors(const Membership& membership, const std::set<NodeId>& 
 
 bool is_one_machine(const Membership& membership, const std::set<NodeId>& unreachable,
                     const std::set<NodeId>& ended) {
-  const auto is_one = [&](uint64_t FailureDomain::*place) {
+  const auto is_one = [&](uint64_t FailureDomain::* place) {
     std::set<uint64_t> lost, kept;
     for (const Member& m : membership.members) {
       if (!ended.contains(m.node))

@@ -86,7 +86,7 @@ RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Decla
 }
 
 uint64_t RecordFiles::fingerprint_of_file() const {
-  struct stat status {};
+  struct stat status{};
   const std::string path = fmt::format("{}/{}", folder_, record::kRecordFile);
   return ::lstat(path.c_str(), &status) == 0
              ? mix(status.st_ino, static_cast<uint64_t>(status.st_mtim.tv_sec),

@@ -52,9 +52,7 @@ void train_and_evaluate(hemiola::Run& run, bool saves_each_epoch) {
             sums[0] += *row;
           },
       .metrics =
-          [](std::span<const double> sums) {
-            return std::vector<Metric>{{"sum", sums[0]}};
-          }};
+          [](std::span<const double> sums) { return std::vector<Metric>{{"sum", sums[0]}}; }};
   run.describe({.final_evaluation = evaluation});
   for ([[maybe_unused]] const int epoch : run.epochs(2)) {
     for (const Examples block : run.blocks(kRows, 1)) table.push(block, {1});

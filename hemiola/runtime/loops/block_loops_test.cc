@@ -155,10 +155,7 @@ struct GridCounting {
       const Evaluation parts{
           .parts = kUserPartitions,
           .evaluate = [](uint32_t part, Parameters&, auto sums) { sums[0] += part; },
-          .metrics =
-              [](auto sums) {
-                return std::vector<Metric>{{"parts", sums[0]}};
-              },
+          .metrics = [](auto sums) { return std::vector<Metric>{{"parts", sums[0]}}; },
           .partition_of = [](uint32_t part) { return Key{part}; }};
       EXPECT_EQ(run.evaluate(parts).at(0).value, 7 * 8 / 2);
       if (after_epoch) after_epoch(run, epoch);

@@ -41,8 +41,7 @@ TEST(EpochLoop, A_replacement_continues_an_endless_loop_from_registered_state) {
       std::string text;
       int previous = -1;
       run.state("trail", result_hash);
-      run.state(
-          "text", [&] { return text; }, [&](std::string_view saved) { text = saved; });
+      run.state("text", [&] { return text; }, [&](std::string_view saved) { text = saved; });
       const uint64_t before = static_cast<uint64_t>(run.sum(1.0 + run.id()));
       for (const int epoch : run.epochs()) {
         seen.begin(epoch, mix(result_hash, before), previous);

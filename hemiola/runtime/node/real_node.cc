@@ -109,9 +109,7 @@ Node::Driver RealNode::driver_for_node() {
                       spans_machines() || (!is_alone() && setup_.engine().connections.tcp)},
       .now = [this] { return driver_->now(); },
       .resources =
-          [] {
-            return record::ProcessResources{process_cpu_seconds(), resident_bytes()};
-          }};
+          [] { return record::ProcessResources{process_cpu_seconds(), resident_bytes()}; }};
   return {.ready = [this](const std::exception* error) { on_ready(error); },
           .counters = counters,
           .recording = recording,

@@ -100,7 +100,9 @@ TEST(RealNode, A_joined_run_has_results_only_after_finish) {
     EXPECT_EQ(folder.has("run/summary.json"), finishes);
     EXPECT_EQ(folder.has("run/model/manifest.json"), finishes);
   }
-  { const hemiola::Run unused = join(silent()); }
+  {
+    const hemiola::Run unused = join(silent());
+  }
   EXPECT_TRUE(join(silent()).finish().took_part);
   EXPECT_EQ(open_files(), files);
 }

@@ -73,9 +73,7 @@ TEST_F(OnTheWay, Collective_operations_return_the_results_of_the_job_or_do_nothi
 
 TEST_F(OnTheWay, A_program_that_cannot_reach_the_position_is_refused) {
   const std::vector<Calls> deviations = {[](auto& run, auto&) { run.sum(1), run.sum(1); },
-                                         [](auto& run, auto&) {
-                                           run.sum({1, 2});
-                                         },
+                                         [](auto& run, auto&) { run.sum({1, 2}); },
                                          [](auto&, auto& table) { table.push({0}, {1}); },
                                          [](auto&, auto& table) { table.edit({0}); },
                                          [](auto& run, auto&) { run.step(); },

@@ -83,7 +83,7 @@ void CallPoster::fetch(std::span<FetchCall* const> calls, Clock clock) {
   wait(first, first.table, &TableStats::wait_rows);
 }
 
-void CallPoster::wait(TableCall& call, TableId table, Duration TableStats::*kind) {
+void CallPoster::wait(TableCall& call, TableId table, Duration TableStats::* kind) {
   if (call.is_done() && call.error.empty()) return;
   const Instant since = port_.now();
   port_.wait(call);

@@ -39,7 +39,7 @@ class CallPoster {
   void fetch(std::span<FetchCall* const> calls, Clock clock);
 
   // Adds the waiting time to the field `kind` of the statistics of `table`.
-  void wait(TableCall& call, TableId table, Duration TableStats::*kind);
+  void wait(TableCall& call, TableId table, Duration TableStats::* kind);
   // Returns when this node's copies contain the updates of this worker's PushCalls.
   void wait_for_pushes();
   void wait_for_flushes();
