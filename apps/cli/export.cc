@@ -399,7 +399,7 @@ class Exporter {
 void export_model(const ExportOptions& options, std::ostream& out) {
   static constexpr std::string_view kFormats[] = {"npy", "csv", "word2vec", "word2vec-binary",
                                                   "safetensors"};
-  if (std::find(std::begin(kFormats), std::end(kFormats), options.format) == std::end(kFormats)) {
+  if (!std::ranges::contains(kFormats, options.format)) {
     throw Error("--to must be npy, csv, word2vec, word2vec-binary or safetensors, not `" +
                 options.format + "`");
   }

@@ -115,7 +115,7 @@ void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
   for (const std::string& name : names_in(folder)) {
     if (name == kCacheFolder) continue;
     const std::string path = folder + "/" + name;
-    const bool is_run = std::find(runs.begin(), runs.end(), path) != runs.end();
+    const bool is_run = std::ranges::contains(runs, path);
     if (is_run || !fs::is_directory(path, error)) continue;
     if (!is_link(path)) {
       add_rows(path, rows);

@@ -101,7 +101,7 @@ TEST_F(SeveralFilesTest,
   const auto reports_clamping = [&](const Texts& texts) {
     NamedExamples all;
     read_table(parts(texts), "", {.classify = false}, run_sequentially, all);
-    return all.description_suffix.find("values of `x` are clamped") != std::string::npos;
+    return all.description_suffix.contains("values of `x` are clamped");
   };
   constexpr int kLines = 600'000;
   Texts texts = {"x,z,target\n"};

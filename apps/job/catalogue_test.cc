@@ -37,9 +37,7 @@ TEST(Catalogue, No_model_declares_a_setting_twice) {
     for (const KnownSetting& known : known_settings()) {
       const std::string& key = known.setting.key();
       const auto& models = known.models;
-      if (key.starts_with("data.") ||
-          std::find(models.begin(), models.end(), model) == models.end())
-        continue;
+      if (key.starts_with("data.") || !std::ranges::contains(models, model)) continue;
       EXPECT_TRUE(keys.insert(key).second) << model << ": " << key;
     }
   }

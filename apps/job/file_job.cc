@@ -134,8 +134,7 @@ Recipe recipe_for(const std::string& path, const JobText& command_line,
 
 std::string shell_quoted(const std::string& word) {
   const bool plain = std::all_of(word.begin(), word.end(), [](unsigned char c) {
-    return std::isalnum(c) ||
-           std::string_view("-_.:/@+,").find(static_cast<char>(c)) != std::string_view::npos;
+    return std::isalnum(c) || std::string_view("-_.:/@+,").contains(static_cast<char>(c));
   });
   if (plain && !word.starts_with('-')) return word;
   std::string text = "'";
@@ -145,7 +144,7 @@ std::string shell_quoted(const std::string& word) {
 
 std::string example_query(const Recipe& recipe, const DetectedFormat& format) {
   if (recipe.model == "lda") return "--topic all";
-  if (std::ranges::find(recipes(), recipe.model, &Recipe::model) == recipes().end()) return "";
+  if (!std::ranges::contains(recipes(), recipe.model, &Recipe::model)) return "";
   if (recipe.content != format.content || format.sample_values.empty() ||
       format.sample_values[0].empty())
     return "";

@@ -106,7 +106,7 @@ JobText parse_job(std::string_view text, const std::string& path) {
   if (!file.stem().empty()) job.add({"job.name", file.stem().string(), true, path, ""});
   for (const auto& [name, node] : parsed.table()) {
     const std::string where = line_of(path, node);
-    const bool known = std::find(kSections.begin(), kSections.end(), name.str()) != kSections.end();
+    const bool known = std::ranges::contains(kSections, name.str());
     const toml::table* section = node.as_table();
     if (section && !known) refuse_section(name.str(), where);
     if (!section && known) {

@@ -269,7 +269,7 @@ bool UserItems::users_are_items() const {
     const uint32_t same = item(labels_.label(user).substr(std::string_view("user ").size()));
     if (same == Dictionary::kNone) continue;
     const std::vector<uint32_t> items = known_.of(user);
-    chose_own_number += std::find(items.begin(), items.end(), same) != items.end() ? 1 : 0;
+    chose_own_number += std::ranges::contains(items, same) ? 1 : 0;
     by_chance += static_cast<double>(items.size()) * known_.user_count(same) /
                  static_cast<double>(std::max<uint64_t>(1, known_.pairs()));
   }

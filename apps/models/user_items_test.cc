@@ -115,7 +115,7 @@ TEST_F(FriendAnswers, Equal_numeric_ids_mean_one_person_if_no_user_chose_their_o
     films += KnownItems::line(user, taken);
   }
   const auto recommends_own_id = [&](const std::string& known) {
-    return (" " + ask(names, known, "30")).find(" 30 ") != std::string::npos;
+    return (" " + ask(names, known, "30")).contains(" 30 ");
   };
   EXPECT_FALSE(recommends_own_id(friends));
   EXPECT_TRUE(recommends_own_id(films));

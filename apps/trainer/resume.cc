@@ -27,7 +27,7 @@ bool may_differ(std::string_view key) {
                                 "data.cache",        "data.memory_mb", "model.l2",
                                 "data.vocab",        "train.time"};
   return std::ranges::any_of(kSections, [&](std::string_view s) { return key.starts_with(s); }) ||
-         std::ranges::find(kKeys, key) != kKeys.end();
+         std::ranges::contains(kKeys, key);
 }
 
 [[noreturn]] void throw_setting_mismatch(const std::string& key, const std::string& saved,

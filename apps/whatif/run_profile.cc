@@ -205,8 +205,8 @@ double share_of_steps_that_count(const RunRecord& run, const RunProfile& profile
 void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile) {
   const record::RunFacts& facts = run.facts;
   profile.scheme = scheme_of(facts);
-  const bool rotates = facts.scheme.find("rotate") != std::string::npos ||
-                       setting_of(facts, "sync.placement") == "rotate";
+  const bool rotates =
+      facts.scheme.contains("rotate") || setting_of(facts, "sync.placement") == "rotate";
   profile.scheme_is_replayable = !rotates && profile.scheme.name != "merge";
   profile.ends_on_failure = setting_of(facts, "cluster.on_loss") == "end" && facts.nodes > 1;
   profile.had_fixed_nodes = std::ranges::all_of(run.incidents(), [](const auto& incident) {

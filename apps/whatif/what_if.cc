@@ -153,7 +153,7 @@ std::vector<Scheme> requested_schemes(const RunProfile& profile, const Question&
   std::vector<Scheme> schemes;
   std::vector<std::string> others;
   for (const std::string& setting : question.settings) {
-    if (!setting.starts_with("sync.") || setting.find('=') == std::string::npos) {
+    if (!setting.starts_with("sync.") || !setting.contains('=')) {
       throw Error(
           fmt::format("`{}` cannot be changed in a replay, which takes only settings such "
                       "as sync.scheme=gossip",

@@ -74,7 +74,7 @@ Options parse(const std::vector<std::string>& arguments) {
       {"cache_mb", &o.cache_mb}, {"micro_batch", &o.micro_batch}};
   for (const std::string& argument : arguments) {
     const std::string name = argument.substr(0, argument.find('='));
-    if (name.find('.') != std::string::npos) {
+    if (name.contains('.')) {
       o.settings.push_back(argument);
       continue;
     }

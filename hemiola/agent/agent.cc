@@ -746,7 +746,7 @@ int run_agent(const AgentOptions& options, net::Listener gateway, net::Listener 
 int run_dialling_agent(AgentOptions options, const net::Address& launcher, uint16_t port) {
   const OutputBuffer output;
   options.launcher = launcher.text();
-  const bool is_ipv6 = (launcher.host + options.address.host).find(':') != std::string::npos;
+  const bool is_ipv6 = (launcher.host + options.address.host).contains(':');
   const net::Address own{.host = !options.is_announced && names_loopback(launcher.host)
                                      ? "127.0.0.1"
                                  : is_ipv6 ? "::"

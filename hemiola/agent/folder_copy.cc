@@ -37,8 +37,7 @@ void write_all(const net::Fd& file, std::string_view bytes, const std::string& p
 }  // namespace
 
 bool is_shareable(const std::string& relative_path) {
-  return ("/" + relative_path).find("/.") == std::string::npos &&
-         !(relative_path + "/").starts_with("runs/");
+  return !("/" + relative_path).contains("/.") && !(relative_path + "/").starts_with("runs/");
 }
 
 uint32_t mode_of(const std::string& path) {

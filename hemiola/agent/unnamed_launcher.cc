@@ -13,8 +13,7 @@ namespace {
 bool is_sent_input(const NamedSetting& setting) {
   const std::filesystem::path path = setting.text;
   return setting.key.starts_with("data.") && path.lexically_normal() == path &&
-         path.parent_path().parent_path() == kInputsFolder &&
-         setting.text.find(',') == std::string::npos;
+         path.parent_path().parent_path() == kInputsFolder && !setting.text.contains(',');
 }
 
 }  // namespace

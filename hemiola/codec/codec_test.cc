@@ -58,7 +58,7 @@ TEST(Codec, A_message_fits_the_announced_size_decodes_and_is_reproducible) {
       const auto x = normal_vector(n, n);
       const Message message = encoded(*codec, x);
       EXPECT_LE(message.size(), codec->bytes_for(n));
-      if (std::string_view(text).find("topk") == std::string_view::npos) {
+      if (!std::string_view(text).contains("topk")) {
         EXPECT_EQ(message.size(), codec->bytes_for(n));
       }
       const auto y = decoded(*codec, message, n);

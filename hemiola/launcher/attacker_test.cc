@@ -189,7 +189,7 @@ class Attacker {
     });
     victims_->step_until(
         [&] { return thread.wait_for(std::chrono::seconds(0)) == std::future_status::ready; });
-    return victims_->is_fooled || (seen_[0] + seen_[1]).find(kPrivate) != std::string::npos;
+    return victims_->is_fooled || (seen_[0] + seen_[1]).contains(kPrivate);
   }
 
   void forward_handshake(bool clears_encryption = false) {

@@ -62,7 +62,7 @@ net::Address listening_address(const LaunchOptions& options) {
   if (!options.task && options.listen.empty()) return {};
   net::Address address = options.task ? address_for_tasks(options) : parse_listen(options.listen);
   if (address.host.empty() || (options.task && !names_loopback(address.host)))
-    address.host = address.host.find(':') == std::string::npos ? "0.0.0.0" : "::";
+    address.host = address.host.contains(':') ? "::" : "0.0.0.0";
   return address;
 }
 

@@ -57,8 +57,8 @@ class ModelJob {
     constexpr int kCodes[] = {0, 130, 7, 7, 75, 130, 75, 1, 7, 7, 1, 75};
     require(result.exit_code == kCodes[static_cast<int>(fate_)], "wrong exit code");
     require(attempts == 1 || fate_ >= Fate::all_crash, "needless restart");
-    const bool is_named = !result.failures.empty() &&
-                          result.failures[0].text.find("the deadly item") != std::string::npos;
+    const bool is_named =
+        !result.failures.empty() && result.failures[0].text.contains("the deadly item");
     require(is_named == (fate_ == Fate::deadly_item), "item not named");
     return flaw_;
   }

@@ -436,7 +436,7 @@ TEST(Roster, An_unreachable_machine_is_refused_only_if_it_has_announced_its_addr
                      2, {}, 0, {});
     roster.update({});
     EXPECT_EQ(roster.slots(), is_announced ? 1u : 2u);
-    EXPECT_EQ(roster.take_dismissals()[2].reason.find("far:7") != std::string::npos, is_announced);
+    EXPECT_EQ(roster.take_dismissals()[2].reason.contains("far:7"), is_announced);
   }
 }
 

@@ -26,7 +26,7 @@ constexpr std::string_view kTcp = "tcp:";
 
 std::string tcp_text(const std::string& host, const std::string& port) {
   std::string text(kTcp);
-  const bool v6 = host.find(':') != std::string::npos;
+  const bool v6 = host.contains(':');
   if (v6) text += '[';
   text += host;
   if (v6) text += ']';

@@ -39,8 +39,7 @@ struct HandshakePair {
   }
 
   bool failed_with(const std::string& low_error, const std::string& high_error) const {
-    return !low_done && !high_done && low_why.find(low_error) != std::string::npos &&
-           high_why.find(high_error) != std::string::npos;
+    return !low_done && !high_done && low_why.contains(low_error) && high_why.contains(high_error);
   }
 };
 

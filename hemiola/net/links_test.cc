@@ -38,7 +38,7 @@ struct NodeLog {
     std::unique_lock lock(mutex);
     changed.wait_for(lock, 10s, [&] {
       for (const auto& line : lines) {
-        if (line.find(part) != std::string::npos) found = line;
+        if (line.contains(part)) found = line;
       }
       return !found.empty();
     });

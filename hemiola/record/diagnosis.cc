@@ -646,7 +646,7 @@ std::string Examination::advice_against_hot_row() const {
     advice +=
         " Under a larger staleness bound, a cached copy of it would stay valid for more steps.";
   }
-  if (facts_.scheme.find("placement=relocate") != std::string::npos) {
+  if (facts_.scheme.contains("placement=relocate")) {
     advice +=
         " With sync.placement=nups it would be copied to every node, instead of moving back "
         "and forth.";

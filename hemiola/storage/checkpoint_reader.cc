@@ -179,7 +179,7 @@ std::string CheckpointReader::changes() const {
   std::vector<std::string> texts;  // without duplicates, because tables may share row names
   for (const Table& t : tables_) {
     const std::string& text = t.match.text();
-    if (text.empty() || std::find(texts.begin(), texts.end(), text) != texts.end()) continue;
+    if (text.empty() || std::ranges::contains(texts, text)) continue;
     texts.push_back(text);
   }
   std::string all;

@@ -178,7 +178,7 @@ TEST(AverageBackupTree, Each_round_has_the_participants_that_the_oracle_chooses)
     std::vector<uint32_t> step(n);
     int64_t last_close = 0;
     for (const auto& [round, records] : watch.rounds()) {
-      if (std::find(step.begin(), step.end(), trial.steps) != step.end()) break;
+      if (std::ranges::contains(step, trial.steps)) break;
       std::vector<int64_t> done;
       for (uint32_t w = 0; w < n; ++w) {
         const int64_t began = step[w] == 0 ? 0 : result.step_ends[w][step[w] - 1].ns;

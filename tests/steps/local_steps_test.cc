@@ -77,7 +77,7 @@ TEST(LocalSteps, Weights_that_are_swapped_within_a_step_without_a_barrier_cause_
     int warnings = 0;
     Config config = config_of(training, 2);
     config.listener = [&](const RunEvent& event) {
-      warnings += to_json_line(event).find("before the swap") != std::string::npos;
+      warnings += to_json_line(event).contains("before the swap");
     };
     simulate_job(config, training);
     EXPECT_EQ(warnings, swaps && !has_barrier);

@@ -288,7 +288,7 @@ TEST(Standbys, A_link_that_is_too_slow_for_plain_sums_may_carry_compressed_ones)
       EXPECT_EQ(fleet.takes_part(1), compresses);
       EXPECT_EQ(fleet.measure(5, 5) < 0.8 * before, compresses);
       ASSERT_EQ(fleet.verdicts.size(), 1u);
-      EXPECT_EQ(fleet.verdicts[0].text.find("sync.compress") == std::string::npos, compresses);
+      EXPECT_NE(fleet.verdicts[0].text.contains("sync.compress"), compresses);
     });
   }
 }

@@ -218,7 +218,7 @@ TEST_F(Disks, A_checkpoint_that_mixes_the_parts_of_two_snapshots_is_caught) {
     DiskTrial trial = random_disk_trial(seed);
     trial.disks = {0, 0, 0, 0};
     trial.sabotage = transfer::Sabotage::ignores_ids;
-    is_caught = DiskJob(trial).violation.find("mixes") != std::string::npos;
+    is_caught = DiskJob(trial).violation.contains("mixes");
   }
   EXPECT_TRUE(is_caught);
 }

@@ -144,10 +144,7 @@ void Trial::rotate() {
   compress = "none";
 }
 
-bool Trial::averages() const {
-  return std::find(std::begin(kTableSchemes), std::end(kTableSchemes), scheme) ==
-         std::end(kTableSchemes);
-}
+bool Trial::averages() const { return !std::ranges::contains(kTableSchemes, scheme); }
 
 void draw_api_level(Trial& trial) {
   Random random(mix(trial.seed, 0x6c6576656c));

@@ -125,7 +125,7 @@ void Watch::handle_notice(WatchedProcess& process, const Notice& notice) {
     process.over = true;
     process.fenced = over->fenced;
     const bool given_up = over->code == ErrorCode::state_lost;
-    const bool threw = over->reason.find("throws because of --throw") != std::string::npos;
+    const bool threw = over->reason.contains("throws because of --throw");
     if ((given_up && !any_member_has_model(process.membership)) ||
         (threw && !over->node_only_failure && !any_other_member_runs())) {
       given_up_ = true;

@@ -322,7 +322,7 @@ void publish_cache(const std::string& unfinished, const std::string& folder,
   const std::string unfinished_name = fs::path(unfinished).filename();
   for (const std::string& other : names_in(parent)) {
     if (!other.starts_with(name + "-") || other == unfinished_name) continue;
-    if (holds_lock || other.find(".part") == std::string::npos) {
+    if (holds_lock || !other.contains(".part")) {
       fs::remove_all(parent + "/" + other, error);
     }
   }

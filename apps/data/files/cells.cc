@@ -93,7 +93,7 @@ bool is_missing(std::string_view text) {
                                            "nan", "null", "NULL", "None", "none"};
   if (text.empty()) return true;
   if (text.size() > 4 || number::is_digit(text[0])) return false;
-  return std::find(std::begin(kMissing), std::end(kMissing), text) != std::end(kMissing);
+  return std::ranges::contains(kMissing, text);
 }
 
 bool read_amount(std::string_view text, float& value) {

@@ -31,7 +31,7 @@ double separator_score(std::string_view head, const RecordForm& form, size_t wan
   double score = 0;
   RecordReader reader(head, form);
   for (records = 0; records < kFirstRecords && reader.next(); ++records) {
-    const bool in_use = form.separator != '\t' || reader.text().find('\t') != std::string::npos;
+    const bool in_use = form.separator != '\t' || reader.text().contains('\t');
     if (in_use && reader.columns().size() >= wanted) score += records == 0 ? 1.5 : 1;
   }
   return score;
@@ -211,7 +211,7 @@ class ColumnFinder {
   }
 
   static bool is_assigned(const std::vector<size_t>& positions, size_t position) {
-    return std::find(positions.begin(), positions.end(), position) != positions.end();
+    return std::ranges::contains(positions, position);
   }
 
   size_t position_by_earlier_name(size_t role) const {
@@ -232,8 +232,7 @@ class ColumnFinder {
     const std::vector<std::string>& names = earlier_->header;
     const std::string& name = leading_.first[position];
     const size_t own = earlier_->positions[role];
-    return std::ranges::find(names, name) != names.end() &&
-           (own >= names.size() || names[own] != name);
+    return std::ranges::contains(names, name) && (own >= names.size() || names[own] != name);
   }
 
   bool repeats_earlier_names() const {
@@ -402,7 +401,7 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
   for (const auto& [asked_role, column] : asked) {
     std::vector<std::string> names;
     for (const ColumnRole& r : roles) names.emplace_back(r.name);
-    if (std::find(names.begin(), names.end(), asked_role) == names.end()) {
+    if (!std::ranges::contains(names, asked_role)) {
       throw Error("`data.columns." + asked_role + "` does not apply to " + path +
                   "; the role must be " + words_text(names));
     }

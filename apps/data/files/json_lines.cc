@@ -25,7 +25,7 @@ class JsonLines final : public Source {
       const auto json = try_parse_object(std::string_view(text_).substr(at, end - at));
       if (!json) continue;
       for (const auto& [key, value] : *json->object()) {
-        if (std::find(keys_.begin(), keys_.end(), key) == keys_.end()) keys_.push_back(key);
+        if (!std::ranges::contains(keys_, key)) keys_.push_back(key);
       }
     }
     // A key that is a number is renamed, or the readers would mistake the header for an example.

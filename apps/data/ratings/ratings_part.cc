@@ -211,7 +211,7 @@ void clear(RatingsPart& part) {
 
 void add_fold(std::vector<int32_t>& folds, int32_t fold) {
   if (folds.size() < kMaxListedFolds && (folds.empty() || folds.back() != fold) &&
-      std::find(folds.begin(), folds.end(), fold) == folds.end()) {
+      !std::ranges::contains(folds, fold)) {
     folds.push_back(fold);
   }
 }

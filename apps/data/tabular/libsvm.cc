@@ -134,7 +134,7 @@ class LibsvmParser {
 
   const char* bad_entry(const char* at) {
     const std::string_view entry = column(at);
-    if (entry.starts_with('-') && entry.find(':') != std::string_view::npos && entry.size() > 1 &&
+    if (entry.starts_with('-') && entry.contains(':') && entry.size() > 1 &&
         number::is_digit(entry[1])) {
       return bad_index(at, at + entry.find(':'));
     }

@@ -169,7 +169,7 @@ void WordEvaluation::rank(uint32_t first, uint32_t last, Parameters& params,
       for (size_t i = 0; i < n; ++i) {
         if (products[i] <= targets.answer_score[q + i]) continue;
         const Analogy& analogy = analogies_[q + i];
-        if (std::find(analogy.begin(), analogy.end(), w) == analogy.end()) ++sums[q + i];
+        if (!std::ranges::contains(analogy, w)) ++sums[q + i];
       }
     }
   }

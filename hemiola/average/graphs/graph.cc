@@ -73,7 +73,7 @@ std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from) {
 bool connected(const Graph& graph) {
   if (graph.size() == 0) return true;
   const auto hops = hops_from(graph, 0);
-  return std::find(hops.begin(), hops.end(), kUnreachable) == hops.end();
+  return !std::ranges::contains(hops, kUnreachable);
 }
 
 Graph spanning_tree(const Graph& graph) {

@@ -47,10 +47,7 @@ class SwitchChain {
   const std::vector<Edge>& edges() const { return edges_; }
 
  private:
-  bool linked(const Edge& e) const {
-    return std::find(neighbours_[e.a].begin(), neighbours_[e.a].end(), e.b) !=
-           neighbours_[e.a].end();
-  }
+  bool linked(const Edge& e) const { return std::ranges::contains(neighbours_[e.a], e.b); }
   void link(const Edge& e) {
     neighbours_[e.a].push_back(e.b);
     neighbours_[e.b].push_back(e.a);

@@ -320,12 +320,6 @@ const Json* Json::find(std::string_view key) const {
   return nullptr;
 }
 
-// GCC 12's std::variant crashes if the copy of a string or vector throws in its copy constructor,
-// as it does when memory runs out. So the copy is made first, and then moved in.
-Json::Json(const Json& other) {
-  std::visit([this](auto copy) { value_ = std::move(copy); }, other.value_);
-}
-
 std::optional<double> Json::number() const {
   if (const auto* whole = std::get_if<uint64_t>(&value_)) return static_cast<double>(*whole);
   if (const auto* number = std::get_if<double>(&value_)) return *number;

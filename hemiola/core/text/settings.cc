@@ -125,8 +125,7 @@ bool Setting::allows(const Written& value) const {
   if (kind_ == Kind::table) return text || std::holds_alternative<int64_t>(value);
   if (kind_ == Kind::text) {
     if (or_number_ && !text) return !std::holds_alternative<bool>(value);
-    return text &&
-           (words_.empty() || std::find(words_.begin(), words_.end(), *text) != words_.end());
+    return text && (words_.empty() || std::ranges::contains(words_, *text));
   }
   const auto* whole = std::get_if<int64_t>(&value);
   const auto* real = std::get_if<double>(&value);
@@ -173,7 +172,7 @@ std::string Setting::written(const std::string& text) const {
   double number = 0;
   if (kind_ != Kind::text || (or_number_ && parse_all(text, number))) return text;
   const bool unquoted_auto = text == "auto" && !std::holds_alternative<std::string*>(place_) &&
-                             std::find(words_.begin(), words_.end(), text) == words_.end();
+                             !std::ranges::contains(words_, text);
   return unquoted_auto ? text : "\"" + text + "\"";
 }
 

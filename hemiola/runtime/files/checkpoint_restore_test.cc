@@ -264,7 +264,7 @@ TEST(CheckpointRestore, A_program_is_told_that_its_replicas_restart_from_their_m
   collect(config, printed);
   simulate(config, work);
   EXPECT_TRUE(std::ranges::any_of(printed, [](const TextOutput& output) {
-    return output.text.find("starts from their mean") != std::string::npos;
+    return output.text.contains("starts from their mean");
   }));
 }
 

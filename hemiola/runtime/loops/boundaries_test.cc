@@ -96,7 +96,7 @@ TEST(Boundaries, After_a_push_outside_of_blocks_a_new_node_waits_for_the_next_ep
     });
     EXPECT_EQ(joined_in, pushes ? 1 : 0);
     const auto says_why = [](const LogMessage& message) {
-      return message.text.find("no new node before the end of this epoch") != std::string::npos;
+      return message.text.contains("no new node before the end of this epoch");
     };
     EXPECT_EQ(std::ranges::count_if(logged, says_why), pushes ? 1 : 0);
   }

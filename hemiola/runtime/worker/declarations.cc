@@ -256,7 +256,7 @@ TableId Declarations::add(DeclaredTable table) {
   const TableSpec& spec = table.spec;
   require_open("`" + spec.name + "`");
   // The name becomes a part of file names.
-  if (spec.name.empty() || spec.name[0] == '.' || spec.name.find('/') != std::string::npos) {
+  if (spec.name.empty() || spec.name[0] == '.' || spec.name.contains('/')) {
     throw Error(fmt::format(
         "`{}` is not a valid table name: it must be a file name without a slash or a leading dot",
         spec.name));

@@ -36,7 +36,7 @@ Key random_row(const table::FetchCall& fetch, Random& random) {
     const std::span<const uint32_t> places = fetch.requested->places;
     const Key key = fetch.requested->keys[places[random.below(places.size())]];
     for (const std::vector<Key>* keys : {&fetch.keys, &fetch.leased_out}) {
-      if (std::ranges::find(*keys, key) != keys->end()) return key;
+      if (std::ranges::contains(*keys, key)) return key;
     }
   }
   const size_t chosen = random.below(rows_in(fetch));

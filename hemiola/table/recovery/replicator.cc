@@ -24,10 +24,6 @@ size_t repair_window_bytes(const TableOptions& options) {
   return std::clamp<size_t>(options.large_bytes / 4, 1, kSweepWindowBytes / 2);
 }
 
-bool has_node(const std::vector<NodeId>& nodes, NodeId node) {
-  return std::ranges::find(nodes, node) != nodes.end();
-}
-
 }  // namespace
 
 Replicator::Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied)
@@ -56,7 +52,7 @@ std::vector<NodeId> Replicator::wanted_followers(uint32_t partition) const {
   std::vector<NodeId> wanted;
   const NodeId self = context_.place.self, home = table_.homes[partition];
   if (context_.tables.copies() > 1) wanted.push_back(context_.tables.backup_node());
-  if (home != self && !has_node(wanted, home)) wanted.push_back(home);
+  if (home != self && !std::ranges::contains(wanted, home)) wanted.push_back(home);
   return wanted;
 }
 
@@ -152,8 +148,9 @@ void Replicator::send_repairs() {
     const uint32_t partition = repairs_.front();
     repairs_.pop_front();
     std::vector<NodeId> missing = wanted_followers(partition);
-    std::erase_if(missing,
-                  [&](NodeId node) { return has_node(copies_[partition].followers, node); });
+    std::erase_if(missing, [&](NodeId node) {
+      return std::ranges::contains(copies_[partition].followers, node);
+    });
     if (missing.empty()) {
       collect_drops(partition, batch);
     } else {
@@ -177,8 +174,8 @@ void Replicator::collect_drops(uint32_t number, Batch& batch) {
   batch.stale_copies += others.stale.size();
   for (const NodeId node : std::exchange(others.stale, {})) drops_[node].push_back(number);
   std::erase_if(others.followers, [&](NodeId node) {
-    if (!has_node(wanted, node)) drops_[node].push_back(number);
-    return !has_node(wanted, node);
+    if (!std::ranges::contains(wanted, node)) drops_[node].push_back(number);
+    return !std::ranges::contains(wanted, node);
   });
   if (!others.followers.empty()) return;
   // Without followers, changes are no longer tracked, so no other copy may count as up to date

@@ -9,7 +9,7 @@ import math
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import numpy as np
 
@@ -18,8 +18,6 @@ from .._runtime import exit as _exit, means as _means
 from ..torch import Run
 from ..torch._exact_run import ExactRun
 from .packing import has_plain_containers, pack, unpack
-
-T = TypeVar("T")
 
 # Every node sends all terms of a sum, and snapshots hold the sums from before the first step.
 MAX_EXCHANGED_BYTES = 2 << 20
@@ -90,7 +88,7 @@ class Collectives:
                 break
         self.run._random_state.advance()
 
-    def on_every_node(self, action: Callable[[], T], needs_model: bool = True) -> T:
+    def on_every_node[T](self, action: Callable[[], T], needs_model: bool = True) -> T:
         """Runs `action` on every node. is_writer is true on one node that completes it."""
         results: list[T] = []
         self.once(lambda: results.append(action()), needs_model)
@@ -99,7 +97,7 @@ class Collectives:
         with self.local():
             return action()
 
-    def from_writer(self, compute: Callable[[], T]) -> T:
+    def from_writer[T](self, compute: Callable[[], T]) -> T:
         if self.is_local:
             return compute()
         while True:
@@ -128,7 +126,7 @@ class Collectives:
     def sum(self, values: Sequence[float]) -> list[float]:
         return list(values) if self.is_local else self._sum(np.array(values)).tolist()
 
-    def map(self, compute: Callable[[int], T], count: int) -> list[T]:
+    def map[T](self, compute: Callable[[int], T], count: int) -> list[T]:
         """Returns compute(0) to compute(count - 1), each computed by whichever node was free."""
         if self.is_local:
             return [compute(index) for index in range(count)]

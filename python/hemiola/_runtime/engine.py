@@ -181,7 +181,7 @@ class Engine:
             self._ending = exception_for(error)
         raise self._ending
 
-    def loop(self, method: str, *arguments: Any) -> Generator[int, None, None]:
+    def loop(self, method: str, *arguments: Any) -> Generator[int]:
         """The values of one of the engine's loops. Closing the generator leaves the loop."""
         number = self.call(method, *arguments)
         self._open_loops[number] = sys.exception()
@@ -196,7 +196,7 @@ class Engine:
             if self._worker and self.is_open:
                 self._worker.leave(number)
 
-    def break_out_of(self, loop: Generator[Any, None, None]) -> None:
+    def break_out_of(self, loop: Generator[Any]) -> None:
         """For a certain `break`. Its checkpoint is written now, so the model is not copied."""
         try:
             self._copy_model_at_break(False)

@@ -5,11 +5,8 @@ import inspect
 import sys
 from collections.abc import Callable, Generator
 from types import FrameType
-from typing import TypeVar
 
 from .engine import Engine
-
-T = TypeVar("T")
 
 
 def is_at_break(frame: FrameType | None) -> bool:
@@ -25,7 +22,7 @@ def is_at_break(frame: FrameType | None) -> bool:
         dis.opname[frame.f_code.co_code[frame.f_lasti]] in ("POP_TOP", "POP_ITER"))
 
 
-def noticing_break(engine: Engine, loop: Generator[T, None, None]) -> Generator[T, None, None]:
+def noticing_break[T](engine: Engine, loop: Generator[T]) -> Generator[T]:
     try:
         for item in loop:  # noqa: UP028 (`yield from` would close the loop before we can look)
             yield item
@@ -43,7 +40,7 @@ class Epochs:
     A generator that a variable or a progress bar refers to would stay open.
     """
 
-    def __init__(self, engine: Engine, loop: Callable[[int | None], Generator[int, None, None]],
+    def __init__(self, engine: Engine, loop: Callable[[int | None], Generator[int]],
                  count: int | None) -> None:
         self._engine, self._loop, self._count = engine, loop, count
 
@@ -52,5 +49,5 @@ class Epochs:
             raise TypeError("epochs() without a count has no length")
         return self._count
 
-    def __iter__(self) -> Generator[int, None, None]:
+    def __iter__(self) -> Generator[int]:
         return noticing_break(self._engine, self._loop(self._count))

@@ -31,10 +31,10 @@ class ExactSteps:
     def __init__(self, engine: Engine):
         self._engine = engine
 
-    def steps(self, count: int, data: str = "") -> Generator[int, None, None]:
+    def steps(self, count: int, data: str = "") -> Generator[int]:
         return self._engine.loop("steps", count, data)
 
-    def micro_batches(self, count: int) -> Generator[int, None, None]:
+    def micro_batches(self, count: int) -> Generator[int]:
         return self._engine.loop("micro_batches", count)
 
     def contribute(self, tensors: Iterable[Any], examples: int, weight: float = -1,

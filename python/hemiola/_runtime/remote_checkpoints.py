@@ -4,8 +4,6 @@ The node that has completed a checkpoint uploads it in the background. If the jo
 every node downloads the newest.
 """
 
-from __future__ import annotations
-
 import concurrent.futures
 import contextlib
 import fcntl

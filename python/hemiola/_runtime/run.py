@@ -14,7 +14,7 @@ import sys
 import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsFloat, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsFloat
 
 import numpy as np
 
@@ -33,8 +33,6 @@ from .fingerprints import Fingerprint, fingerprints_of_code
 from .table import (KeySampler, Table, declare_replica, number_of, prefetch_tables, pull_tables,
                     push_tables)
 from .trackers import Tracker
-
-Stateful = TypeVar("Stateful")
 
 _REMOVED = {
     "commit": "commit() has been removed; write `for i in run.epochs():` instead, and end that "
@@ -232,11 +230,11 @@ class Run:
             count = whole_number(count, "the number of epochs", most=2**31 - 1)
         return Epochs(self._engine, self._epochs, count)
 
-    def _epochs(self, count: int | None) -> Generator[int, None, None]:
+    def _epochs(self, count: int | None) -> Generator[int]:
         return self._engine.loop("epochs", count)
 
     def blocks(self, count: int, size: int, *, shuffle: bool = True,
-               evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
+               evaluates: bool = False, data: str = "") -> Generator[slice]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
 
         Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
@@ -257,7 +255,7 @@ class Run:
                     self._block = None
         self._block_loops_ended += 1
 
-    def shard(self, data: Any, batch_size: int = 256) -> Generator[Any, None, None]:
+    def shard(self, data: Any, batch_size: int = 256) -> Generator[Any]:
         """Yields this worker's batches of `data`, which are assigned like blocks().
 
         `data` is anything with a length that can be sliced, or a tuple of columns of one length, of
@@ -458,7 +456,7 @@ class Run:
 
     # State and reports
 
-    def state(self, name: str, value: Stateful) -> Stateful:
+    def state[T](self, name: str, value: T) -> T:
         """Registers a small object that must outlive an epoch, and returns it.
 
         It is a dict, or has state_dict() and load_state_dict(), and must be the same in all

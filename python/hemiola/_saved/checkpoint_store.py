@@ -5,8 +5,6 @@ first. The numbers count uploads, because each run numbers its local checkpoints
 leader may still be uploading, and must not give a higher number to an older checkpoint.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

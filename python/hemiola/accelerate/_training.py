@@ -46,7 +46,7 @@ class Training:
         """Whether the script runs code that the other nodes may run more or less often."""
         return self.iterations is not None and not self.iterations.is_complete
 
-    def epochs(self, count: int | None) -> Generator[int, None, None]:
+    def epochs(self, count: int | None) -> Generator[int]:
         with closing(self.run._epochs(count)) as epochs:
             try:
                 for epoch in epochs:

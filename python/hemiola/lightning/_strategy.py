@@ -50,7 +50,7 @@ class _LastMicroBatches:
     def __len__(self) -> int:
         return len(self.loader)
 
-    def __iter__(self) -> "_LastMicroBatches":
+    def __iter__(self) -> _LastMicroBatches:
         return self
 
     def __next__(self) -> Any:

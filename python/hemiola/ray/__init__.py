@@ -16,7 +16,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from .._base.errors import error_with_code
 from .._base.events import EventCallback, delivery_to
@@ -26,14 +26,12 @@ from .._base.program import (POLL_SECONDS, STOPPED_EARLY, EventReader, Launcher,
 from .._base.temp import temporary_path
 from .._runtime.run import job_name_from, setting_texts
 
-Value = TypeVar("Value")
 
-
-def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: str | None = None,
-        folder: str | os.PathLike | None = None, resume: str | os.PathLike | None = None,
-        settings: Mapping[str, Any] | None = None,
-        actor_options: Mapping[str, Any] | None = None,
-        on_event: EventCallback | None = None) -> Value:
+def run[T](function: Callable[..., T], /, *arguments: Any, nodes: int, name: str | None = None,
+           folder: str | os.PathLike | None = None, resume: str | os.PathLike | None = None,
+           settings: Mapping[str, Any] | None = None,
+           actor_options: Mapping[str, Any] | None = None,
+           on_event: EventCallback | None = None) -> T:
     """Calls `function(*arguments)` in each node, and returns what it has returned in one of them.
 
     The function joins the job as a script does. A node that is lost is started again, and

@@ -57,10 +57,10 @@ class ExactLoader(Loader):
         self._stepper = stepper
         self._has_checked_size = False
 
-    def __iter__(self) -> Generator[Step, None, None]:
+    def __iter__(self) -> Generator[Step]:
         return noticing_break(self._run._engine, self._steps_of_loop())
 
-    def _steps_of_loop(self) -> Generator[Step, None, None]:
+    def _steps_of_loop(self) -> Generator[Step]:
         data, count = None, len(self)
         try:
             with closing(self._indices(count)) as indices:
@@ -79,7 +79,7 @@ class ExactLoader(Loader):
     def _pass_for_warm_up(self) -> PassData:
         return _ExactPass(self, derive_key(self._run._seed, 0), 0)
 
-    def _indices(self, count: int) -> Generator[int, None, None]:
+    def _indices(self, count: int) -> Generator[int]:
         steps = self._stepper.engine.steps(
             count, f"{self._describe_batches()}, micro_batch_size={self.micro_batch_size}")
         return self._run._random_state.seed_iterations(steps, int)
@@ -132,7 +132,7 @@ class CursorLoader(ExactLoader):
             raise TypeError("the loader of a stream has a length only if it is given steps=")
         return self._steps
 
-    def _steps_of_loop(self) -> Generator[Step, None, None]:
+    def _steps_of_loop(self) -> Generator[Step]:
         try:
             with closing(self._indices(self._steps or MAX_STEPS)) as indices:
                 for index in indices:

@@ -117,7 +117,7 @@ class Loader(abc.ABC):
                 f"drop_last={bool(self.drop_last)}")
 
     @abc.abstractmethod
-    def __iter__(self) -> Generator["Step", None, None]:
+    def __iter__(self) -> Generator[Step]:
         """Yields the steps of the next pass."""
 
 

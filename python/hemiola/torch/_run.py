@@ -100,7 +100,7 @@ class Run(_run.Run, abc.ABC):
         self._warm_up_with(compute, loader)
 
     def shard(self, data: Any, batch_size: int = 256,
-              collate_fn: Collate | None = None) -> Generator[Any, None, None]:
+              collate_fn: Collate | None = None) -> Generator[Any]:
         """Yields this node's batches of `data`, for an evaluation with mean().
 
         The examples of a data set are collated as by PyTorch's DataLoader. Without `collate_fn`, a
@@ -149,11 +149,11 @@ class Run(_run.Run, abc.ABC):
                       f"trained parameters in {folder}, so load the model from there with "
                       "hemiola.torch.load_model()", stacklevel=3)
 
-    def _epochs(self, count: int | None) -> Generator[int, None, None]:
+    def _epochs(self, count: int | None) -> Generator[int]:
         return self._random_state.seed_iterations(super()._epochs(count), int)
 
     def blocks(self, count: int, size: int, *, shuffle: bool = True,
-               evaluates: bool = False, data: str = "") -> Generator[slice, None, None]:
+               evaluates: bool = False, data: str = "") -> Generator[slice]:
         """As hemiola.Run.blocks(). A block has the same random state on whichever node gets it."""
         blocks = super().blocks(count, size, shuffle=shuffle, evaluates=evaluates, data=data)
         return self._random_state.seed_iterations(blocks, lambda block: block.start)

@@ -9,12 +9,9 @@ import random
 import struct
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
-from typing import TypeVar
 
 import numpy as np
 import torch
-
-T = TypeVar("T")
 
 # The last seed that the script may not have chosen: PyTorch's own, or one of seed_generators().
 _foreign_seed = torch.initial_seed()
@@ -94,8 +91,8 @@ class SharedRandomState:
             stack.callback(self.restore)  # for the other devices, so it runs first
             yield
 
-    def seed_iterations(self, loop: Generator[T, None, None],
-                        number_of: Callable[[T], int]) -> Generator[T, None, None]:
+    def seed_iterations[T](self, loop: Generator[T],
+                           number_of: Callable[[T], int]) -> Generator[T]:
         """Seeds each iteration and the code after the loop, whichever iterations run here."""
         outer = self._key
         try:

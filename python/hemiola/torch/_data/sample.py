@@ -80,7 +80,7 @@ class _Field(_WithoutFolders):
         self.size += len(value) if isinstance(value, bytes) else 0
         super().add(value)
 
-    def matches(self, other: "_Field") -> bool:
+    def matches(self, other: _Field) -> bool:
         return self.hash == other.hash and math.dist(self.values, other.values) <= (
             self.tolerance / 100)
 

@@ -144,7 +144,7 @@ class Stream:
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._position = _Position(**state) if state else None
 
-    def first_pass_of_copy(self) -> "StreamPass":
+    def first_pass_of_copy(self) -> StreamPass:
         """Reading it leaves this stream as it is."""
         try:
             dataset = copy.deepcopy(self._dataset)

@@ -86,7 +86,7 @@ class TableModule(torch.nn.Module):
         """The table, for calls such as Run.sampler() and Run.count_rows(). Exists after join()."""
         return self._connected_source().table(self.name)
 
-    def requires_grad_(self, requires_grad: bool = True) -> "TableModule":
+    def requires_grad_(self, requires_grad: bool = True) -> TableModule:
         """Freezes or unfreezes the rows. The same call on a parent module does not reach them."""
         self._is_frozen = not requires_grad
         return self
@@ -98,7 +98,7 @@ class TableModule(torch.nn.Module):
         """A copy of the module is not connected, because a table cannot be copied."""
         return super().__getstate__() | {"source": None}
 
-    def _apply(self, fn: Any, recurse: bool = True) -> "TableModule":
+    def _apply(self, fn: Any, recurse: bool = True) -> TableModule:
         """Module.to() and its relatives call this."""
         self._device = fn(torch.empty(0, device=self._device)).device
         return super()._apply(fn, recurse)

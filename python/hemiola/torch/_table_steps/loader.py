@@ -101,7 +101,7 @@ class TableLoader(Loader):
         super().__init__(dataset, options)
         self._training = training
 
-    def __iter__(self) -> Generator[Step, None, None]:
+    def __iter__(self) -> Generator[Step]:
         training = self._training
         run, progress = training.run, training.progress
         progress.begin_pass(len(self))
@@ -151,7 +151,7 @@ class TableLoader(Loader):
                 yield loaded.popleft()
         yield from loaded
 
-    def _end_step(self, step: "_TableStep") -> None:
+    def _end_step(self, step: _TableStep) -> None:
         run = self._training.run
         if not np.isfinite(self._training.replica.values).all():
             raise error_with_code("training diverged: a dense parameter or a buffer is NaN or "

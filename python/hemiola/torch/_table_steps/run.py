@@ -59,14 +59,14 @@ class TableRun(Run):
     def steps_done(self) -> int:
         return self._training.progress.steps_before + max(self._training.progress.index, 0)
 
-    def shard(self, *arguments: Any, **options: Any) -> Generator[Any, None, None]:
+    def shard(self, *arguments: Any, **options: Any) -> Generator[Any]:
         """As hemiola.torch.Run.shard(), but not inside a loop over a loader."""
         if self._block is not None:
             raise Error("under a scheme, embeddings cannot be evaluated with shard() inside a loop "
                         "over a loader, where each node takes its own steps; do it after the pass")
         return super().shard(*arguments, **options)
 
-    def _epochs(self, count: int | None) -> Generator[int, None, None]:
+    def _epochs(self, count: int | None) -> Generator[int]:
         with closing(super()._epochs(count)) as epochs:
             for epoch in epochs:
                 try:

@@ -28,10 +28,6 @@ class Json {
   Json(const char* v) : value_(std::string(v)) {}
   Json(Array v) : value_(std::move(v)) {}
   Json(Object v) : value_(std::move(v)) {}
-  Json(const Json& other);
-  Json(Json&&) noexcept = default;
-  Json& operator=(const Json& other) { return *this = Json(other); }
-  Json& operator=(Json&&) noexcept = default;
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
   std::optional<double> number() const;
