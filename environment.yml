@@ -1,4 +1,4 @@
-# A compiler and the libraries for `pip install .`, on any Linux and without root.
+# A compiler and the libraries for `pip install .` and the tests, on any Linux and without root.
 name: hemiola
 channels:
   - conda-forge
@@ -12,8 +12,9 @@ dependencies:
   - bzip2
   - cli11
   - fmt>=9
+  - gtest
   - libboost-devel
-  - openssl>=3
+  - openssl=3
   - tomlplusplus
   - xxhash
   - zlib

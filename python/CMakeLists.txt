@@ -17,7 +17,7 @@ nanobind_add_module(_core STABLE_ABI NOMINSIZE ${bindings})
 set_target_properties(_core PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(_core PRIVATE ../include .. ../apps)
 target_compile_definitions(_core PRIVATE HEMIOLA_VERSION="${SKBUILD_PROJECT_VERSION}")
-target_link_options(_core PRIVATE LINKER:--exclude-libs,ALL LINKER:--as-needed)
+target_link_options(_core PRIVATE -static-libstdc++ LINKER:--exclude-libs,ALL LINKER:--as-needed)
 
 if(HEMIOLA_BUILT)
   file(GLOB libraries ${HEMIOLA_BUILT}/libhemiola_*.a)

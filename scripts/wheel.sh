@@ -10,9 +10,9 @@ scripts/build.sh hemiola
 scripts/python_env.sh quick
 [ "$name" = quick ] || scripts/python_env.sh "$name"
 
-# Bundles the shared libraries, which auditwheel cannot do for a glibc that is newer than itself.
+# auditwheel cannot bundle libraries for a glibc that is newer than itself.
 bundle() {
-  auditwheel repair -w build/dist build/wheel/raw/*.whl && return
+  scripts/bundle_wheel.sh build/wheel/raw/*.whl build/dist && return
   grep -q "too-recent versioned symbols" build/wheel.log && cp build/wheel/raw/*.whl build/dist &&
     echo "wheel.sh: auditwheel cannot bundle this system's libraries, so other machines need" \
       "the same system and scripts/setup.sh to use the wheel" >&3

@@ -26,6 +26,7 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/toolchain
       - run: .ci/run
 
   tidy:
@@ -37,6 +38,7 @@ jobs:
         with:
           fetch-depth: 0  # clang-tidy checks the files that differ from an earlier commit
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/toolchain
       - run: scripts/setup.sh --dev
       # The commit before a push is unknown if the push has created the branch or was forced.
       - run: |
@@ -50,6 +52,7 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates
       - uses: actions/checkout@v5
+      - uses: ./.github/toolchain
       - run: scripts/docs.sh
       - uses: actions/upload-artifact@v6
         with:

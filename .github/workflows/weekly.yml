@@ -23,9 +23,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           environment-file: environment.yml
-      - run: pip install . pytest pandas pyarrow
+          create-args: gensim  # PyPI has no build for this Python
+      - run: pip install . pytest pandas polars pyarrow
       - run: hemiola train examples/ratings.toml --nodes 2
       - run: pytest python/tests/run_test.py python/tests/tables_test.py
+      - run: pytest python/tests/vectors_test.py python/tests/recommender_test.py -k gensim
 
   check:
     runs-on: ubuntu-latest
@@ -41,6 +43,7 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v5
+      - uses: ./.github/toolchain
       - run: scripts/setup.sh --dev
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: ${{ matrix.command }}

@@ -1,5 +1,5 @@
-# Builds the wheels for Python 3.11 and for all later ones, with the settings in pyproject.toml, and
-# publishes nothing. This workflow passes actionlint, but has not been run on GitHub.
+# Builds the wheels, and publishes nothing. This workflow passes actionlint, but has not been run on
+# GitHub.
 name: Wheels
 
 on:
@@ -17,9 +17,17 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
+    defaults:
+      run:
+        shell: bash -el {0}
     steps:
       - uses: actions/checkout@v5
-      - run: pipx run cibuildwheel --output-dir build/dist
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-file: environment.yml
+      - run: pip install auditwheel patchelf && pip wheel --no-deps --wheel-dir build/raw .
+      - run: scripts/bundle_wheel.sh build/raw/*.whl build/dist
+      - run: pip install build/dist/*.whl && hemiola train examples/ratings.toml
       - uses: actions/upload-artifact@v6
         with:
           name: wheels-${{ matrix.runner }}

@@ -6,27 +6,30 @@
 #
 # With `--build-context wheel=build/dist`, they take the wheel of `make wheel` and compile nothing.
 
-# The wheel contains the command `hemiola` too. auditwheel copies the shared libraries that it needs
-# into it, so the other stages need not install them.
-FROM debian:12-slim AS build
+# The compiler and Python come from conda-forge, because Debian's are too old.
+FROM debian:12-slim AS system
+RUN apt-get update \
+  && apt-get install -y --no-install-recommends ca-certificates libssl3 \
+  && rm -rf /var/lib/apt/lists/*
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+
+# The wheel contains the command `hemiola` too, and its libraries other than OpenSSL.
+FROM system AS build
 WORKDIR /source
-COPY scripts/setup.sh scripts/
-RUN scripts/setup.sh --python \
-  && apt-get install -y --no-install-recommends ca-certificates
+COPY environment.yml .
+RUN micromamba create -y -q -p /opt/tools -f environment.yml
+ENV PATH="/opt/tools/bin:$PATH" CONDA_PREFIX=/opt/tools
 COPY . .
-RUN python3 -m venv /opt/tools \
-  && /opt/tools/bin/pip install auditwheel patchelf \
-  && /opt/tools/bin/pip wheel --no-deps --wheel-dir /raw . \
-  && PATH="/opt/tools/bin:$PATH" auditwheel repair --wheel-dir /wheel /raw/*.whl
+RUN pip install auditwheel patchelf \
+  && pip wheel --no-deps --wheel-dir /raw . \
+  && scripts/bundle_wheel.sh /raw/*.whl /wheel
 
 FROM scratch AS wheel
 COPY --from=build /wheel /
 
-FROM debian:12-slim AS base
-RUN apt-get update \
-  && apt-get install -y --no-install-recommends ca-certificates python3-venv \
-  && rm -rf /var/lib/apt/lists/* \
-  && python3 -m venv /opt/hemiola \
+FROM system AS base
+RUN micromamba create -y -q -p /opt/hemiola -c conda-forge python=3.14 pip \
+  && micromamba clean -y -q --all \
   && /opt/hemiola/bin/pip install --no-cache-dir numpy
 ENV PATH="/opt/hemiola/bin:$PATH" PYTHONUNBUFFERED=1
 

@@ -23,6 +23,12 @@ def test_the_wheel_is_small_and_has_types():
     assert command("--version").split() == ["hemiola", hemiola.__version__]
 
 
+def test_the_wheel_does_not_need_the_standard_library_of_our_compiler():
+    wheel = zipfile.ZipFile(*DIST.glob("*.whl"))
+    for name in ("hemiola/bin/hemiola", "hemiola/_core.abi3.so"):
+        assert b"libstdc++.so" not in wheel.read(name), name
+
+
 def test_the_source_package_has_sources_and_nothing_built():
     names = {name.partition("/")[2] for name in tarfile.open(*DIST.glob("*.tar.gz")).getnames()}
     assert {"CMakeLists.txt", "python/CMakeLists.txt", "apps/data/ratings/ratings.cc"} <= names

@@ -28,14 +28,15 @@ image_of_files() {
   buildah commit -q --rm "$container" "$1"
 }
 
-# Stands in for the official image. Its pip trusts the same certificates as this machine.
+# Stands in for the official image. Its pip and micromamba trust the same certificates as this machine.
 bootstrap_debian() {
   local files=$cache/debian
   DEBOOTSTRAP_DIR=$debian/usr/share/debootstrap debootstrap --variant=minbase bookworm "$files"
   rm -f "$files"/var/cache/apt/archives/*.deb "$files"/var/lib/apt/lists/*_*
   cp /etc/ssl/certs/ca-certificates.crt "$files/etc/pip.crt"
   printf '[global]\ncert = /etc/pip.crt\n' >"$files/etc/pip.conf"
-  image_of_files debian:12-slim "$files" --env PATH=/usr/sbin:/usr/bin:/sbin:/bin
+  image_of_files debian:12-slim "$files" --env MAMBA_SSL_VERIFY=/etc/pip.crt \
+    --env PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
   rm -r --one-file-system "$files"
 }
 
@@ -57,6 +58,10 @@ build() {
 
 isolate
 has_image debian:12-slim || bootstrap_debian
+has_image mambaorg/micromamba:2 || {
+  install -D -t "$cache/micromamba/bin" "$(command -v micromamba)"
+  image_of_files mambaorg/micromamba:2 "$cache/micromamba"
+}
 has_image pause:1 ||
   image_of_files pause:1 "$debian/usr/bin/catatonit" --entrypoint '["/catatonit", "-P"]'
 build

@@ -8,6 +8,7 @@
 . "$(dirname "$0")/common.sh"
 require "tests/kubernetes/tools.sh downloads them" buildah debootstrap catatonit containerd runc \
   etcd coredns kubectl kubelet kube-{apiserver,controller-manager,scheduler,proxy}
+require "get it from conda-forge" micromamba
 require "install them with apt-get" ip nft openssl python3 unshare
 [ "$(id -u)" = 0 ] || skip "the cluster needs root"
 [ -d /sys/fs/cgroup/memory ] || skip "the cluster needs cgroup v1"

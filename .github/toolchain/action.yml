@@ -1,0 +1,14 @@
+name: Toolchain
+description: Puts the compiler, CMake and Python of environment.yml on the path, as Debian's are too old
+runs:
+  using: composite
+  steps:
+    - run: apt-get install -y --no-install-recommends bzip2 curl
+      shell: bash
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        environment-file: environment.yml
+    - run: |
+        echo "$CONDA_PREFIX/bin" >>"$GITHUB_PATH"
+        echo "CONDA_PREFIX=$CONDA_PREFIX" >>"$GITHUB_ENV"
+      shell: bash -el {0}

@@ -1,0 +1,9 @@
+#!/bin/sh
+# Copies the shared libraries that a wheel needs into it. OpenSSL 3 stays the system's, which gets
+# security updates.
+#
+#   scripts/bundle_wheel.sh WHEEL FOLDER
+set -eu
+# The start-up code of conda-forge's compiler marks every program as x86-64-v2.
+exec auditwheel repair --exclude libssl.so.3 --exclude libcrypto.so.3 --disable-isa-ext-check \
+  --wheel-dir "$2" "$1"
