@@ -79,9 +79,10 @@ LISTS = {"floats": lambda row: row.tolist(), "nested": lambda row: row.view(-1, 
 @pytest.mark.parametrize("kind", LISTS)
 def test_the_sample_takes_a_long_list_at_once_and_still_tells_it_from_others(kind):
     def calls(data):
-        profile = cProfile.Profile(builtins=False)
+        profile = cProfile.Profile()
         profile.runcall(fingerprints_of_sample, data)
-        return sum(entry.callcount for entry in profile.getstats())
+        # A built-in function has a name instead of code.
+        return sum(entry.callcount for entry in profile.getstats() if type(entry.code) is not str)
 
     rows = torch.randn(100, 4000, generator=torch.Generator().manual_seed(0))
     short, long = ([LISTS[kind](row[:size]) for row in rows[:4]] for size in (400, 4000))
