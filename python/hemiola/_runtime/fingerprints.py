@@ -77,7 +77,7 @@ def hash_of_syntax(source: bytes) -> int:
                 value = getattr(node, field, None)
                 if type(value) is list and value and isinstance(value[0], ast.stmt):
                     value = list(filter(_has_effect, value))
-                if value is not None and value != []:
+                if value not in (None, []) and (field, value) != ("is_lazy", 0):  # new in 3.15
                     words.append(field)
                     pending.append(value)
     return hash_bytes(" ".join(words).encode())
