@@ -74,6 +74,7 @@ class Pump {
   // The owner sends a byte when it ends, gets one back if the reader catches up, and then closes.
   [[noreturn]] void run() {
     std::thread([this] { write_for_ever(); }).detach();
+    ::send(ends_.control, "!", 1, MSG_NOSIGNAL);  // only now, because a thread may fail to start
     ::fcntl(ends_.from, F_SETFL, O_NONBLOCK);
     pollfd fds[] = {{ends_.from, POLLIN, 0}, {ends_.control, POLLIN, 0}};
     auto& [input, control] = fds;
@@ -229,7 +230,6 @@ net::Fd OutputBuffer::start_pump(int from, int to, const std::string& name,
   const pid_t child = ::fork();
   if (child == 0) {
     if (::fork() != 0) ::_exit(0);
-    ::send(other.get(), "!", 1, MSG_NOSIGNAL);
     become_pump({from, to, other.get(), has_notices ? to : STDERR_FILENO}, options_.bytes,
                 options_.logs.empty() ? "" : options_.logs + "/unread-" + name);
   }
