@@ -79,7 +79,8 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 }
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
-  joining_.is_loading_data = false;
+  // A node that has failed may still send a Join, on which the leader must not admit it.
+  if (prepared.error.empty()) joining_.is_loading_data = false;
   joining_.prepared_at = now;
   data_ = {prepared.digest, prepared.examples, prepared.state_machines, prepared.fingerprints,
            declarations_};

@@ -544,6 +544,17 @@ TEST_F(ClusterMembership, A_joining_node_repeats_its_request_when_it_has_loaded_
   EXPECT_FALSE(decode_join(out_.sends[1].body)->is_loading_data);
 }
 
+TEST_F(ClusterMembership, A_node_that_has_failed_to_load_never_asks_to_be_admitted) {
+  loads_data_first_ = true;
+  start_node(3);
+  on(Prepared{.error = "the tables do not fit into memory"});
+  link({0});
+  wait(seconds(1), {0});
+  ASSERT_EQ(out_.sends.at(0).kind, Kind::join);
+  EXPECT_TRUE(decode_join(out_.sends[0].body)->is_loading_data);
+  EXPECT_TRUE(std::ranges::contains(out_.sends, Kind::failed, &Outbox::Send::kind));
+}
+
 TEST_F(ClusterMembership,
        A_node_that_is_asked_to_leave_while_loading_data_leaves_without_ending_the_job) {
   loads_data_first_ = true;
