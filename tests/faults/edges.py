@@ -12,6 +12,7 @@ of failed trials are kept.
 import argparse
 import collections
 import concurrent.futures
+import ctypes
 import json
 import os
 import pathlib
@@ -25,6 +26,7 @@ import time
 
 EPOCHS = 4
 HANG = 120  # seconds
+SYS_PIDFD_SEND_SIGNAL = 424  # conda-forge's Python has no function for it
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=4000"]
 RATINGS = ["data.examples=4000", "data.users=100", "data.items=80", "model.dim=4",
            "train.batch_size=64"]
@@ -59,11 +61,7 @@ def epochs_in(out):
 
 def send_signal(pidfd, signum):
     """Returns False if the process has already exited."""
-    try:
-        signal.pidfd_send_signal(pidfd, signum)
-        return True
-    except ProcessLookupError:
-        return False
+    return ctypes.CDLL(None).syscall(SYS_PIDFD_SEND_SIGNAL, pidfd, signum, None, 0) == 0
 
 
 def inject_fault(run, out, plan, rng):
@@ -75,8 +73,8 @@ def inject_fault(run, out, plan, rng):
 
     wait_until(lambda: len(nodes_of(run.pid)) == plan["nodes"])
     try:
-        victim = os.pidfd_open(nodes_of(run.pid)[plan["victim"]])
-    except (IndexError, ProcessLookupError):
+        victim = os.open(f"/proc/{nodes_of(run.pid)[plan['victim']]}", os.O_DIRECTORY)
+    except (IndexError, FileNotFoundError):
         return False
     moment, max_delay = {
         "start": (lambda: True, 0.2),
