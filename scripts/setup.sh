@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the packages that are missing on Debian 12 or newer. Debian 12 lacks the required releases
-# of GCC, CMake and Python, so they are not among them; environment.yml is one way to get those.
+# Installs the packages that are missing on Debian 12 or newer. Its GCC, CMake and Python are too
+# old, so they are not among them; environment.yml is one way to get newer ones.
 #
 #   scripts/setup.sh          for the program and its demo: libraries, WordNet's files
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, Fashion-MNIST

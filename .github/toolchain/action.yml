@@ -1,5 +1,5 @@
 name: Toolchain
-description: Puts the compiler, CMake and Python of environment.yml on the path, as Debian's are too old
+description: Provides GCC, CMake and Python from environment.yml, as Debian's are too old
 runs:
   using: composite
   steps:

@@ -28,7 +28,7 @@ image_of_files() {
   buildah commit -q --rm "$container" "$1"
 }
 
-# Stands in for the official image. Its pip and micromamba trust the same certificates as this machine.
+# Stands in for the official image. Its pip and micromamba trust this machine's certificates.
 bootstrap_debian() {
   local files=$cache/debian
   DEBOOTSTRAP_DIR=$debian/usr/share/debootstrap debootstrap --variant=minbase bookworm "$files"
