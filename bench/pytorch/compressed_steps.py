@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What do compressed exact steps cost in quality, and what do they save?
 
-    python bench/pytorch/compression.py [quality] [traffic] [ddp]
+    python bench/pytorch/compressed_steps.py [quality] [traffic] [ddp]
 
 All cases fine-tune every parameter of distilgpt2 (82 M) on Wikipedia text with AdamW, in steps of 8
 micro-batches of 64 tokens.
@@ -15,7 +15,7 @@ micro-batches of 64 tokens.
              The two rivals, DDP's bf16 hook and 8 bits, take three turns.
 
 The last two need root and iproute2, and `ddp` needs two idle cores. The output also goes to
-bench-results/compression.txt. The exit code is 1 if a figure has missed its budget.
+bench-results/compressed_steps.txt. The exit code is 1 if a figure has missed its budget.
 """
 
 import bz2
@@ -190,7 +190,7 @@ def main() -> int:
     ctypes.CDLL(None).mallopt(_M_MMAP_MAX, 0)
     ctypes.CDLL(None).mallopt(_M_TRIM_THRESHOLD, -1)
     os.environ["TOKENIZERS_PARALLELISM"] = "false"  # its threads would not survive the fork
-    report = Report(ROOT / "bench-results/compression.txt", has_budgets=True)
+    report = Report(ROOT / "bench-results/compressed_steps.txt", has_budgets=True)
     for name in args.cases:
         with reporting_failure(report):
             cases[name](report, args.text)
