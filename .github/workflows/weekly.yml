@@ -24,7 +24,7 @@ jobs:
         with:
           environment-file: environment.yml
           create-args: gensim  # PyPI has no build for this Python
-      - run: pip install . pytest pandas polars pyarrow
+      - run: pip install . pytest duckdb pandas polars pyarrow
       - run: hemiola train examples/ratings.toml --nodes 2
       - run: pytest python/tests/run_test.py python/tests/tables_test.py
       - run: pytest python/tests/vectors_test.py python/tests/recommender_test.py -k gensim
