@@ -340,9 +340,10 @@ def test_runs_from_the_command_line_can_be_loaded_and_inspected_in_python():
 def test_gensim_gets_the_vectors_of_a_run():
     pytest.importorskip("gensim", reason="needs gensim from conda-forge")
     RATINGS.to_csv("shop.csv", index=False)
-    command("train", "shop.csv", "train.epochs=2")
-    run = hm.load("shop")
-    assert (run.to_gensim()["item 7"] == run.model.item_factors_[run.model.items_.index(7)]).all()
+    command("train", "shop.csv", "--workers=1")
+    rated = Recommender(workers=1, refit=False).fit(RATINGS)
+    row = rated.item_factors_[rated.items_.index(7)]
+    assert (hm.load("shop").to_gensim()["item 7"] == row).all()
 
 
 def test_columns_are_found_by_names_such_as_user_id():

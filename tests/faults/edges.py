@@ -13,6 +13,7 @@ import argparse
 import collections
 import concurrent.futures
 import ctypes
+import errno
 import json
 import os
 import pathlib
@@ -61,7 +62,12 @@ def epochs_in(out):
 
 def send_signal(pidfd, signum):
     """Returns False if the process has already exited."""
-    return ctypes.CDLL(None).syscall(SYS_PIDFD_SEND_SIGNAL, pidfd, signum, None, 0) == 0
+    libc = ctypes.CDLL(None, use_errno=True)
+    if libc.syscall(SYS_PIDFD_SEND_SIGNAL, pidfd, signum, None, 0) == 0:
+        return True
+    if (error := ctypes.get_errno()) != errno.ESRCH:
+        raise OSError(error, os.strerror(error))
+    return False
 
 
 def inject_fault(run, out, plan, rng):
