@@ -43,9 +43,11 @@ for file in $files; do
   fi
 done >"$units/list"
 
+# By itself, clang takes the system's standard library, which may be older than our GCC's.
+gcc="$(dirname "$("${CXX:-g++}" -print-libgcc-file-name)")"
 # The build's compile_commands.json is of no use here, because it has GCC's precompiled headers.
 # Compiler warnings are left to the build.
-# shellcheck disable=SC2016
-xargs -r -n 1 -P "$(nproc)" sh -c 'clang-tidy-22 --quiet --config-file=.clang-tidy \
-  --header-filter="^(\./)?(apps|hemiola|include)/" "$1" -- -xc++ -std=c++23 \
-  -w -fno-caret-diagnostics -Iinclude -I. -Iapps -DHEMIOLA_VERSION=\"0\"' sh <"$units/list"
+xargs -r -I '{}' -P "$(nproc)" clang-tidy-22 --quiet --config-file=.clang-tidy \
+  --header-filter='^(\./)?(apps|hemiola|include)/' '{}' -- -xc++ -std=c++23 \
+  --gcc-install-dir="$gcc" -w -fno-caret-diagnostics -Iinclude -I. -Iapps \
+  -DHEMIOLA_VERSION='"0"' <"$units/list"
