@@ -44,8 +44,8 @@ std::optional<std::pair<NodeId, Duration>> MicroBatchScheduler::take_long_warm_u
 
 std::string warm_up_advice(const std::string& node, Duration waited) {
   return fmt::format(
-      "the job has waited {} for the first micro-batches of {}; to let a process warm up before it "
-      "joins, call run.warm_up(compute, loader) before the training loop",
+      "the job has waited {} for the first micro-batches of {}; it need not, if "
+      "run.warm_up(compute, loader) does the same work before the training loop",
       human_seconds(waited.seconds()), node);
 }
 

@@ -93,7 +93,7 @@ void HangDetector::judge_busy(Worker& worker, Job job, Verdict& verdict) {
              : "is removed as hung, because no such work has taken nearly as long");
     if (work == WorkerSample::State::micro_batch && options_.has_steps) {
       verdict.warning +=
-          "; if it was compiling, call run.warm_up(compute, loader) before the training loop";
+          "; if it was compiling, let run.warm_up(compute, loader) do that before the loop";
     }
   }
   if (!worker.is_hung && !(delays_stop && (is_awaited || overdue_ > Duration{}))) return;
