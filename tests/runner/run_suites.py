@@ -73,8 +73,6 @@ def command_of(suite, tiers, report):
         return ["python", "-m", "pytest", "-q", "-p", "tiers", suite.path, f"--junitxml={report}",
                 *(f"--tier={tier}" for tier in tiers)]
     program = [suite.path]
-    if suite.path.startswith("build-tsan/"):
-        program = ["setarch", "-R", *program]  # GCC 12's sanitizer needs a fixed address layout
     if suite.group == "simulation":
         program = ["nice", *program]
     tests = list(google_tests(program))
