@@ -2,7 +2,9 @@
 # Runs every fuzzer (tests/fuzz/*_fuzz.cc) for the given number of seconds, 30 by default.
 set -eu
 cd "$(dirname "$0")/.."
-cmake --preset fuzz >/dev/null
+# By itself, clang takes the system's standard library, which may be older than our GCC's.
+gcc="$(dirname "$("${CXX:-g++}" -print-libgcc-file-name)")"
+cmake --preset fuzz -DCMAKE_CXX_FLAGS="--gcc-install-dir=$gcc" -DCMAKE_BUILD_RPATH="$gcc" >/dev/null
 cmake --build --preset fuzz --target fuzzers
 for program in build-fuzz/*_fuzz; do
   echo "== $program"
