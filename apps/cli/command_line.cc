@@ -51,6 +51,13 @@ void add_run_options(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
 }
 
+// If it is given the optional itself, a recent CLI11 takes an empty value for an absent option.
+CLI::Option* add_optional_text(CLI::App& app, const std::string& name,
+                               std::optional<std::string>& text, const std::string& help) {
+  return app.add_option_function<std::string>(
+      name, [&text](const std::string& value) { text = value; }, help);
+}
+
 void add_removed_option(CLI::App& app, const std::string& name, const std::string& advice) {
   const auto refuse = [=](const std::string&) {
     throw Error(name + " no longer exists; " + advice);
@@ -87,10 +94,10 @@ void add_gpus_per_node(CLI::App& app, Command& command) {
 }
 
 void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
-  app.add_option(
-         "--resume", raw.resume,
-         "continue a run from its newest checkpoint (default: the job's newest run); "
-         "`auto` starts a new run if there is no checkpoint; RUN/model starts from that model")
+  add_optional_text(
+      app, "--resume", raw.resume,
+      "continue a run from its newest checkpoint (default: the job's newest run); "
+      "`auto` starts a new run if there is no checkpoint; RUN/model starts from that model")
       ->expected(0, 1)
       ->type_name("[RUN]");
   add_removed_option(app, "--rendezvous",
@@ -293,7 +300,7 @@ void add_predict(CLI::App& app, PredictOptions& options) {
   add_run_argument(app, options.folder);
   const auto add_query = [&](const char* flag, std::optional<std::string>& text, const char* help,
                              const char* type = "NAME") {
-    app.add_option(flag, text, help)->type_name(type);
+    add_optional_text(app, flag, text, help)->type_name(type);
   };
   add_query("--near", options.near, "the rows most similar to this one");
   add_query("--analogy", options.analogy, "solve the analogy: A is to B as C is to what?",

@@ -94,6 +94,12 @@ TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {
   EXPECT_EQ(more.overrides, std::vector<std::string>{"train.epochs=9"});
 }
 
+TEST(CommandLine, An_empty_name_in_a_query_is_not_an_absent_one) {
+  const auto c = std::get<Command>(parse({"predict", "shop", "--user", "17", "--item", ""}));
+  EXPECT_EQ(c.predicting.item, "");
+  EXPECT_EQ(c.predicting.near, std::nullopt);
+}
+
 TEST(CommandLine, The_removed_command_tune_says_what_to_use) {
   const EarlyExit refusal = std::get<EarlyExit>(parse({"tune", "a.csv", "--time", "2h"}));
   EXPECT_EQ(refusal.status, 2);
