@@ -7,6 +7,7 @@ dependencies:
   - python=3.14
   - pip
   - gxx>=16
+  - binutils  # ar and strip, which the compiler does not bring along
   - cmake>=4.4
   - ninja
   - bzip2
