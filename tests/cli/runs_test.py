@@ -111,7 +111,8 @@ def test_a_run_with_the_same_number_on_another_machine_is_not_overwritten(hemiol
     assert hemiola.start("train", hemiola.job, "--quiet", cwd=remote).wait(timeout=60) == 0
     before = content(remote / "runs/job/1")
     port = free_port()
-    wait_for_success([start_rank(hemiola, 0, port), start_rank(hemiola, 1, port, folder=remote)])
+    wait_for_success([start_rank(hemiola, 0, port, *EVERY_NODE_HAS_ROWS),
+                      start_rank(hemiola, 1, port, *EVERY_NODE_HAS_ROWS, folder=remote)])
     assert content(remote / "runs/job/1") == before
     assert not (remote / "runs/job/2").exists()
     for part in range(2):
