@@ -1,10 +1,13 @@
 # Finds all libraries, so that one message can name those that are missing. scripts/setup.sh and
 # environment.yml install them.
 
-# A compiler from conda needs that environment's libraries, even if the system has them too.
+# A compiler from conda takes that environment's libraries, and any other the system's. With a
+# mixture, the program would load conda's copies in place of those that it was linked with.
 string(FIND "${CMAKE_CXX_COMPILER}" "$ENV{CONDA_PREFIX}/" conda_at)
 if(DEFINED ENV{CONDA_PREFIX} AND conda_at EQUAL 0)
   list(PREPEND CMAKE_PREFIX_PATH $ENV{CONDA_PREFIX})
+else()
+  list(APPEND CMAKE_IGNORE_PREFIX_PATH $ENV{CONDA_PREFIX})
 endif()
 
 find_package(Threads REQUIRED)

@@ -291,6 +291,17 @@ def test_hemiola_can_be_built_as_part_of_another_cmake_project(tmp_path, way):
     assert re.search(r"-O2 .*hemiola_table", commands)
 
 
+def test_the_libraries_of_a_conda_environment_without_the_compiler_are_ignored(tmp_path,
+                                                                               monkeypatch):
+    package = tmp_path / "conda/lib/cmake/fmt"
+    package.mkdir(parents=True)
+    (package / "fmt-config-version.cmake").write_text('message(FATAL_ERROR "this is conda\'s fmt")')
+    (package / "fmt-config.cmake").touch()
+    monkeypatch.setenv("CONDA_PREFIX", str(tmp_path / "conda"))
+    monkeypatch.setenv("PATH", str(tmp_path / "conda/bin"), prepend=os.pathsep)
+    call("cmake", "-GNinja", "-DHEMIOLA_TESTS=OFF", ROOT, cwd=tmp_path)
+
+
 # ---- The tutorial and the examples
 
 def test_the_commands_of_the_tutorial_run_as_written(here):
