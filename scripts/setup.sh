@@ -14,7 +14,7 @@ packages="ccache make ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
   zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev libxxhash-dev wordnet-base"
 tests="git libgtest-dev dataset-fashion-mnist iproute2 nftables zstd"
 browser="chromium chromium-driver fonts-inter"
-dev="clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22
+dev="clang-22 libclang-rt-22-dev llvm-22 clang-format-22 clang-tidy-22
   slurm-wlm openmpi-bin openssh-client openssh-server webp"
 case "${1:-}" in
   "") ;;
