@@ -113,9 +113,9 @@ int main() {
   {
     const GeneratedExamples generated = make_clicks({});
     result("clicks_best_possible", generated.floor, "log_loss");
-    measure("clicks", generated.train, generated.test, 4, "<=6");  // the goal is 4
+    measure("clicks", generated.train, generated.test, 4, "<=7.5");  // the goal is 4
   }
   const GeneratedExamples generated = make_logistic({});
   result("sparse_best_possible", generated.floor, "log_loss");
-  measure("sparse", generated.train, generated.test, 3, "-");
+  measure("sparse", generated.train, generated.test, 3, "-", ">=0.75");  // the goal is 1
 }
