@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "hemiola/core/fields.h"
 #include "hemiola/unstable/core/hash.h"
 
@@ -40,6 +42,13 @@ MachineId machine_with_key(const std::string& public_key) {
   MachineId id = 0;
   public_key.copy(reinterpret_cast<char*>(&id), sizeof id);
   return id;
+}
+
+bool SavedAttempt::Process::is_valid() const {
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) || std::string_view("-.@_").contains(static_cast<char>(c));
+  };
+  return std::ranges::all_of(host + label, is_plain) && !label.starts_with('.');
 }
 
 std::string address_of_nodes(const std::string& name, MachineId machine) {

@@ -252,6 +252,8 @@ struct SavedAttempt {
     auto fields() {
       return std::tie(machine, host, node, local_rank, instance, joins_later, precedes_job, label);
     }
+    // A successor prints both names, and the label names a log there.
+    bool is_valid() const;
   };
   uint64_t id = 0;
   std::string startup;  // the common fields
