@@ -131,6 +131,8 @@ EXCEPTIONS = {
     "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
     "hemiola/core/error.cc": "tested in exit_status_test.cc",
     "hemiola/agent/agent.cc": "needs real processes: python/tests/fleet_test.py",
+    "hemiola/launcher/job.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launcher/job_decision.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/agent/folder_copy.cc": "tested with its sender: launcher/shared_folder_test.cc",
     "hemiola/launcher/fleet.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/launcher/hosts.cc": "needs real processes: python/tests/fleet_test.py",

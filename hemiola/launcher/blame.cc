@@ -80,11 +80,6 @@ std::optional<FailureHistory::Suspect> FailureHistory::add(const ProcessState& p
   return worst;
 }
 
-bool FailureHistory::allows_restart(bool has_new_checkpoint) {
-  attempts_without_checkpoint_ = has_new_checkpoint ? 0 : attempts_without_checkpoint_ + 1;
-  return attempts_without_checkpoint_ < kMaxAttemptsWithoutCheckpoint;
-}
-
 void Blame::on_recovery() {
   victim_.reset();
   suspect_.reset();

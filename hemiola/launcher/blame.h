@@ -31,16 +31,12 @@ class FailureHistory {
     // The job may give the item to the same few nodes every time, so that the others never try it.
     bool keeps_recurring() const { return nodes.size() > 1 && ends > 2 * nodes.size(); }
   };
-  static constexpr int kMaxAttemptsWithoutCheckpoint = 3;
 
   // Counts the end of `p` against each of its items, and returns the one with the most ends.
   std::optional<Suspect> add(const ProcessState& p, Instant started, Instant now);
-  // Call it once after each attempt that is to be followed by another.
-  bool allows_restart(bool has_new_checkpoint);
 
  private:
   std::deque<Suspect> suspects_;
-  int attempts_without_checkpoint_ = 0;
 };
 
 // The evidence of one attempt. See job_policy.h for *proven*.

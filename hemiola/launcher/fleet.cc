@@ -81,7 +81,6 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       inherited_(files_ ? attempt_to_inherit(*files_, start.copy) : SavedAttempt()),
       is_from_copy_(!start.copy.empty()),
       has_predecessor_(is_from_copy_ || inherited_.id != 0),
-      started_at_(steady_now()),
       address_(listening_address(options)),
       connector_(
           token_, kLauncherName,
@@ -93,15 +92,17 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       welcome_(make_welcome(flags)),
       hosts_(options, options.own_nodes.value_or(config.cluster.nodes), token_, flags.run_id,
              address_.host),
-      roster_(inherited_, config.cluster.silence_limit, started_at_),
       results_(config, flags, std::move(start.progress_of)),
+      newest_checkpoint_(std::move(start.newest_checkpoint)),
+      job_(config, options, *this,
+           {flags, inherited_, has_predecessor_, results_.next_checkpoint()}, steady_now()),
       console_(flags) {
   raise_limit_of_open_files();
   if (shared_) print_notice(packed_.summary);
   roster_.set_reminder(packed_.reminder);
   if (files_) files_->save(roster_.to_save());
   if (!options.task && !options.listen.empty()) print_how_to_join(!start.token.empty());
-  if (options.task && !is_open_to_machines() && !flags.quiet)
+  if (options.task && !job_.is_open_to_machines() && !flags.quiet)
     notice(fmt::format("{} has started {} tasks; the first one listens on port {}",
                        options.task->scheduler, options.task->size, connector_.port()));
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
@@ -175,14 +176,14 @@ void Fleet::follow_progress() {
     progress_at_ = steady_now();
     bar_ = latest->wants_bar ? live_line(latest->live) : "";
   }
-  const bool is_relayed = is_open_to_machines() || !options_.hosts.empty();
+  const bool is_relayed = job_.is_open_to_machines() || !options_.hosts.empty();
   console_.show_bar(is_relayed && leader && !leader->report.finishing ? bar_ : "");
 }
 
 JobStatus Fleet::status() const {
   const ProcessState* leader = roster_.leading_process();
   const bool has_members = roster_.membership().nodes() > 0;
-  const char* state = lacks_machines_since_ || !has_begun_  ? "waiting for machines"
+  const char* state = job_.lacks_machines()                 ? "waiting for machines"
                       : !has_members                        ? "starting"
                       : leader && leader->suspended         ? "paused"
                       : leader && !leader->report.finishing ? "training"
@@ -199,155 +200,70 @@ JobStatus Fleet::status() const {
   return status;
 }
 
-bool Fleet::ask_to_leave(MachineId machine) {
-  Connection* connection = connection_of(machine);
-  if (!connection) return false;
-  connection->send(Departure{});
-  if (const size_t host = hosts_.host_at(connection->address); host < hosts_.size())
-    hosts_.give_up(host);
-  return true;
-}
+// ---- What the job asks
 
-// ---- Attempts
+uint64_t Fleet::new_attempt_id() const { return random_id(); }
 
-// Built-in models and tables start better with all nodes, and the tasks come within moments.
-bool Fleet::awaits_tasks() {
-  if (!options_.task || has_begun_ || roster_.can_take_over()) return false;
-  const size_t tasks = is_open_to_machines() ? config_.cluster.nodes : options_.task->size;
-  if (roster_.machines() >= tasks) return false;
-  if (steady_now() - started_at_ < config_.cluster.join_timeout) return true;
-  if (roster_.slots() >= config_.cluster.min_nodes && config_.survives()) {
-    notice(fmt::format("only {} of {}'s {} tasks have connected; the job begins without the others",
-                       roster_.machines(), options_.task->scheduler, tasks));
-  }
-  return false;
-}
-
-// A script that continues a run loses little if a host joins later, so it waits only as long again
-// as the others took. A built-in model chooses its scheme for the first nodes.
-Duration Fleet::patience_with_hosts() const {
-  const Duration most = config_.cluster.join_timeout, others = hosts_.slowest_answer();
-  const bool needs_all = (welcome_.is_new_run && !has_begun_) || !welcome_.needs_command;
-  return needs_all ? most : std::min(most, std::max(kShortestWaitForHost, others + others));
-}
-
-bool Fleet::is_ready() {
-  const Instant now = steady_now();
-  if (hosts_.is_connecting(patience_with_hosts(), now) || awaits_tasks()) return false;
-  // In a new run, an unreachable host is likely a mistake.
-  if (const auto names = hosts_.unreachable(patience_with_hosts(), now);
-      !has_begun_ && !names.empty()) {
-    const std::string problem =
-        fmt::format("cannot start the nodes on {}: no answer in time, or see the messages above",
-                    fmt::join(names, ", "));
-    if (welcome_.is_new_run) throw Error(problem, ErrorCode::unavailable);
-    if (roster_.slots() >= config_.cluster.min_nodes) notice(problem);
-  }
-  // In a local job no machine can come, so the nodes report it if they are too few.
-  const uint32_t needed = options_.is_local()  ? 1
-                          : config_.survives() ? config_.cluster.min_nodes
-                                               : config_.cluster.nodes;
-  if (roster_.can_take_over() || roster_.slots() >= needed) return roster_.is_settled();
-  if (!lacks_machines_since_) lacks_machines_since_ = steady_now();
-  const Duration limit =
-      config_.cluster.join_timeout +
-      (options_.task && !is_open_to_machines() ? Duration{} : config_.cluster.patience);
-  if ((options_.task || options_.listen.empty()) && steady_now() - *lacks_machines_since_ > limit) {
-    throw Error("too few machines can be reached; continue with --resume when they are back",
-                ErrorCode::unavailable);
-  }
-  if (roster_.is_settled() && !options_.is_local())
-    notice(fmt::format("waiting for machines: {} of {} nodes", roster_.slots(), needed));
-  return false;
-}
-
-uint32_t Fleet::begin(const Flags& flags) {
-  has_begun_ = true;
-  lacks_machines_since_.reset();
-  if (roster_.can_take_over()) {
-    notice("taking over the nodes of the previous launcher, so they lose no work");
-    return roster_.common_startup().nodes;
-  }
-  last_notice_.clear();
+StartupMessage Fleet::startup_of_attempt(const Flags& flags) const {
   StartupMessage common = common_startup(flags);
   common.place.secret = random_secret();
-  // A scheduler's machines may have more GPUs than the first.
-  const bool takes_all = options_.task && !config_.has_named("cluster.max_nodes");
-  const uint32_t max_nodes = std::max(config_.max_nodes(), takes_all ? roster_.slots() : 0);
-  if (config_.survives())
-    common.settings.push_back({"cluster.max_nodes", std::to_string(max_nodes), "the launcher"});
-  roster_.begin(random_id(), std::move(common), max_nodes, config_.cluster.min_nodes);
-  results_.begin_attempt();
-  if (!roster_.status_of(roster_.leader()).sees_run_folder) open_first_files(flags.resume);
-  return roster_.common_startup().nodes;
+  return common;
 }
 
-void Fleet::start(const NodePlace& place, uint32_t restarts) {
+StartupMessage Fleet::startup_of_process(const NodePlace& place, uint32_t restarts) const {
   StartupMessage startup = startup_message_for(roster_.common_startup(), place, restarts);
   startup.flags.next_checkpoint = results_.next_checkpoint();
-  if (paused_since_ && place.precedes_job)
-    startup.flags.paused_seconds = (steady_now() - *paused_since_).seconds();
   const bool is_first =
       place.self == NodeId{0} && place.precedes_job && roster_.has(roster_.leader());
   for (size_t n = 0; is_first && n < options_.inputs.size(); ++n) {
     startup.settings.push_back({options_.inputs[n].first, copy_of_input(n), kCopiedInput});
   }
-  roster_.start(std::move(startup));
+  return startup;
 }
 
-// Machines may return or be replaced, so a job that has ended for the lack of them starts again.
-void Fleet::end(JobPolicy::Result& result) {
-  first_files_.clear();
-  console_.show_bar("");
-  if (roster_.membership().nodes() > 0) paused_since_ = steady_now();
-  const bool has_succeeded =
-      result.exit_code == kDoneStatus || result.exit_code == kStoppedEarlyStatus;
-  if (has_succeeded && !refusals_.empty()) {
-    result = {kFailedStatus,
-              {{ErrorCode::invalid_input, "a result is missing: " + refusals_.begin()->second +
-                                              "; correct that, and --resume"}}};
-    return;
+ResumeFlags Fleet::checkpoint_since(uint32_t number) const try {
+  const ResumeFlags found =
+      results_.has_checkpoint_since(number) ? newest_checkpoint_() : ResumeFlags{};
+  return found.number >= number ? found : ResumeFlags{};
+} catch (const Error&) {
+  return {};
+}
+
+std::string Fleet::misplaced_result(bool is_complete) const {
+  if (refusals_.empty()) return is_complete && files_ ? results_.find_outdated_file() : "";
+  return "a result is missing: " + refusals_.begin()->second + "; correct that, and --resume";
+}
+
+// A host that is not needed gets only as long again as the others took.
+JobInputs::HostsState Fleet::hosts(bool needs_all) const {
+  const Duration most = config_.cluster.join_timeout, others = hosts_.slowest_answer();
+  const Duration patience =
+      needs_all ? most : std::min(most, std::max(kShortestWaitForHost, others + others));
+  return {hosts_.is_connecting(patience, steady_now()), hosts_.unreachable(patience, steady_now())};
+}
+
+// ---- The event loop
+
+Job::Effects Fleet::update() {
+  const Job::Effects effects = job_.update(steady_now());
+  if (!job_.has_attempt()) first_files_.clear();
+  if (effects.has_begun_attempt) {
+    results_.begin_attempt();
+    if (!roster_.status_of(roster_.leader()).sees_run_folder)
+      open_first_files(roster_.common_startup().flags.resume);
   }
-  if (result.exit_code == kDoneStatus && files_ && roster_.has_results()) {
-    if (const std::string problem = results_.find_outdated_file(); !problem.empty()) {
-      result = {kFailedStatus, {{ErrorCode::invalid_input, problem}}};
-      return;
-    }
-  }
-  if (has_succeeded && (!roster_.has_results() || results_.lacks_checkpoint())) {
-    const char* missing = roster_.has_results()
-                              ? "the last checkpoint has not arrived"
-                              : "the last results of the leader's machine have not arrived";
-    result = {kRetryStatus, {{ErrorCode::unavailable, missing}}, JobPolicy::Result::Restart::yes};
-  }
-  const bool lacks_machines =
-      result.exit_code == kRetryStatus
-          ? std::ranges::count(result.failures, ErrorCode::disk_full, &RunFailed::code) == 0
-          : result.exit_code == kStoppedEarlyStatus &&
-                (roster_.has_lost_member() || roster_.has_lost_founder());
-  result.was_false_start = config_.survives() && roster_.has_lost_founder();
-  if (config_.survives() && !has_succeeded && !result.was_false_start &&
-      roster_.slots() >= config_.cluster.min_nodes && roster_.defer_unready_machines()) {
-    result.was_false_start = true;
-    result.restart = JobPolicy::Result::Restart::yes;
-    return;
-  }
-  const bool differs_from_checkpoint =
-      roster_.common_startup().flags.resumes_own_checkpoint &&
-      std::ranges::count(result.failures, ErrorCode::differs, &RunFailed::code) > 0;
-  const bool relies_on_other_machines = is_open_to_machines() && options_.own_nodes == 0u;
-  if (differs_from_checkpoint &&
-      (!config_.survives() || (roster_.slots() == 0 && !relies_on_other_machines))) {
-    result.failures.back().text += fmt::format(
-        "\n  the job stops at its checkpoint {}; pass --resume to continue from there, either as "
-        "before or with the change",
-        roster_.common_startup().flags.resume.path);
-    result.restart = JobPolicy::Result::Restart::no;
-    return;
-  }
-  if (is_open_to_machines() &&
-      (roster_.refuse_broken_machines() || lacks_machines || differs_from_checkpoint))
-    result.restart = JobPolicy::Result::Restart::yes;
+  for (const MachineId machine : effects.departures) ask_to_leave(machine);
+  send_dismissals();
+  follow_progress();
+  return effects;
+}
+
+void Fleet::ask_to_leave(MachineId machine) {
+  Connection* connection = connection_of(machine);
+  if (!connection) return;
+  connection->send(Departure{});
+  if (const size_t host = hosts_.host_at(connection->address); host < hosts_.size())
+    hosts_.give_up(host);
 }
 
 void Fleet::close(int exit_code) {
@@ -383,20 +299,11 @@ void Fleet::close(int exit_code) {
     print_notice("what the program has saved on other machines is in " + files);
 }
 
-// ---- The event loop
-
 void Fleet::wait(std::vector<pollfd> fds) {
   send_orders();
   const Instant end = steady_now() + milliseconds(kCheckIntervalMs);
   while (exchange(fds) && steady_now() < end) {
   }
-  roster_.update(steady_now());
-  for (const std::string& text : roster_.take_notices()) notice(text);
-  send_dismissals();
-  follow_progress();
-  if (roster_.has_failed_to_stop())
-    throw Error("the job cannot be saved without the machines that do not answer",
-                ErrorCode::unavailable);
 }
 
 void Fleet::send_dismissals() {
@@ -604,8 +511,8 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
     if (host < hosts_.size()) hosts_.on_attached(host);
   }
   const bool is_news =
-      from.machine == 0 &&
-      (roster_.has(status.machine) || (host == hosts_.size() && (!options_.task || has_begun_)));
+      from.machine == 0 && (roster_.has(status.machine) ||
+                            (host == hosts_.size() && (!options_.task || job_.has_had_attempt())));
   from.machine = status.machine;
   const bool is_faulty =
       files_ && !roster_.has(status.machine) && files_->is_faulty(lasting_name_of(status));
@@ -647,7 +554,7 @@ void Fleet::on_answer(Connection& from, const Answer& answer) {
   if (!answer.error.empty()) {
     const std::string problem = fmt::format("cannot send the checkpoint or the data to {}: {}",
                                             roster_.label_of(from.machine), answer.error);
-    if (!is_open_to_machines()) throw Error(problem, ErrorCode::unavailable);
+    if (!job_.is_open_to_machines()) throw Error(problem, ErrorCode::unavailable);
     from.is_dismissed = true;
     return roster_.refuse(from.machine, problem);
   }

@@ -1,5 +1,5 @@
 // The launcher's side of its machines. It keeps a channel to the agent of each, carries out what
-// roster.h and results.h decide, and forwards relayed links. A local job is a fleet of one.
+// job.h and results.h decide, and forwards relayed links. A local job is a fleet of one.
 #pragma once
 
 #include <list>
@@ -8,8 +8,7 @@
 #include "hemiola/control/relay_stream.h"
 #include "hemiola/launcher/console.h"
 #include "hemiola/launcher/hosts.h"
-#include "hemiola/launcher/job_policy.h"
-#include "hemiola/launcher/roster.h"
+#include "hemiola/launcher/job.h"
 #include "hemiola/launcher/shared_folder.h"
 #include "hemiola/net/channel.h"
 
@@ -19,13 +18,14 @@ namespace hemiola::fleet {
 net::Address listening_address(const LaunchOptions& options);
 net::Address address_for_tasks(const LaunchOptions& options);
 
-// The supervisor's calls for one attempt are is_ready(), begin(), those for processes, and end().
-class Fleet {
+class Fleet : private JobInputs {
  public:
   struct Start {
     std::string token = {};  // empty unless the user or the scheduler has given one
     std::string copy = {};   // the machine's copy of the run from which it continues, if any
     ProgressOf progress_of = {};
+    // Finds the run's newest intact checkpoint. If there is none, it may throw Error.
+    std::function<ResumeFlags()> newest_checkpoint = [] { return ResumeFlags{}; };
   };
 
   // `config` and `options` must outlive this object. Throws Error.
@@ -33,25 +33,10 @@ class Fleet {
 
   // Works until something has happened, one of `fds` is ready, or 100 ms have passed.
   void wait(std::vector<pollfd> fds);
-  // Whether an attempt can begin. Throws Error if waiting will not help.
-  bool is_ready();
-  // Whether an earlier launcher has begun this run, and none of its nodes is left.
-  bool has_lost_earlier_nodes() const { return has_predecessor_ && !roster_.can_take_over(); }
-  // Returns the number of nodes with which the attempt starts. If it takes over the attempt of a
-  // killed launcher, the roster has their processes already.
-  uint32_t begin(const Flags& flags);
-  // `place` has its number and the two flags about the job. Throws Error.
-  void start(const NodePlace& place, uint32_t restarts);
-  Roster& roster() { return roster_; }
-  // Whether new machines may come, because people or an autoscaler start them.
-  bool is_open_to_machines() const {
-    return options_.task ? options_.own_nodes == 0u : !options_.listen.empty();
-  }
+  // Lets the job decide, and carries out the effects that concern the machines. Throws Error.
+  Job::Effects update();
+  Job& job() { return job_; }
   JobStatus status() const;
-  // Returns false if the machine is not connected.
-  bool ask_to_leave(MachineId machine);
-  // Corrects the result for what has happened to whole machines.
-  void end(JobPolicy::Result& result);
   void close(int exit_code);
 
  private:
@@ -71,9 +56,15 @@ class Fleet {
     std::deque<PackRange> to_share = {};
   };
 
-  bool awaits_takeover() const { return !has_begun_ && !roster_.processes().empty(); }
-  bool awaits_tasks();
-  Duration patience_with_hosts() const;
+  uint64_t new_attempt_id() const override;
+  StartupMessage startup_of_attempt(const Flags& flags) const override;
+  StartupMessage startup_of_process(const NodePlace& place, uint32_t restarts) const override;
+  ResumeFlags checkpoint_since(uint32_t number) const override;
+  bool lacks_checkpoint() const override { return results_.lacks_checkpoint(); }
+  std::string misplaced_result(bool is_complete) const override;
+  HostsState hosts(bool needs_all) const override;
+
+  bool awaits_takeover() const { return !job_.has_had_attempt() && !roster_.processes().empty(); }
   PackNotices pack_folder() const;
   void follow_progress();
   // Returns true if there may be more to send at once.
@@ -82,6 +73,7 @@ class Fleet {
   Welcome make_welcome(const Flags& flags) const;
   void print_how_to_join(bool was_token_given) const;
   std::string copy_of_input(size_t index) const;
+  void ask_to_leave(MachineId machine);
   void send_dismissals();
   void send_orders();
   void open_first_files(const ResumeFlags& resume);
@@ -108,15 +100,16 @@ class Fleet {
   const net::SigningKey key_;
   const SavedAttempt inherited_;
   const bool is_from_copy_, has_predecessor_;
-  const Instant started_at_;
   const net::Address address_;  // at which it listens, if it does
   net::Connector connector_;
   const PackNotices packed_;
   const std::optional<SharedFolder> shared_;
   const Welcome welcome_;
   Hosts hosts_;
-  Roster roster_;
   Results results_;
+  const std::function<ResumeFlags()> newest_checkpoint_;
+  Job job_;
+  Roster& roster_ = job_.roster();
   std::list<Connection> connections_;
   std::string common_orders_;  // the last that were sent
   Instant next_round_;         // in which all connections are served
@@ -127,11 +120,8 @@ class Fleet {
   Instant progress_at_;
   std::string last_notice_;
   Instant next_refusal_notice_;
-  std::optional<Instant> paused_since_;  // the end of the last attempt that had begun
 
-  bool has_begun_ = false;   // an attempt
   bool has_shared_ = false;  // with some machine
-  std::optional<Instant> lacks_machines_since_;
   // These outlast the channels.
   std::map<MachineId, IncomingFiles> uploads_;
   std::deque<OutgoingFiles> first_files_;  // the checkpoint and inputs that node 0's machine lacks

@@ -209,7 +209,7 @@ TEST_F(HostilePeer, It_cannot_take_over_the_channel_of_another_machine) {
   Channel& victim = connect(victims);
   claim(victim, victims);
   repeat_until(
-      [&] { return serve(), launcher.roster().has(machine_with_key(victims.public_key())); });
+      [&] { return serve(), launcher.job().roster().has(machine_with_key(victims.public_key())); });
 
   for (const bool begins_honestly : {false, true}) {
     Channel& peer = connect(peers);

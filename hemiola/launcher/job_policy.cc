@@ -45,7 +45,7 @@ bool JobPolicy::is_active(const ProcessState& p) const {
 }
 
 void JobPolicy::on_signal(int signal, Instant now) {
-  if (signal_ == 0 && (!ending_since_ || restart() != Result::Restart::no)) {
+  if (signal_ == 0 && (!ending_since_ || outlook() != Result::Outlook::none)) {
     faults_count_from_ = now;
     blame_.on_stop(now);
   }
@@ -298,37 +298,37 @@ std::optional<Blame::Verdict> JobPolicy::verdict() const {
   return blame_.verdict(std::move(ends), success_);
 }
 
-JobPolicy::Result::Restart JobPolicy::restart() const {
-  using enum Result::Restart;
+JobPolicy::Result::Outlook JobPolicy::outlook() const {
+  using enum Result::Outlook;
   const auto any = [this](const auto& holds) { return std::ranges::any_of(unresolved_, holds); };
-  if (signal_ != 0 || success_ != Ending::none) return no;
+  if (signal_ != 0 || success_ != Ending::none) return none;
   // A machine of a fleet may be to blame for a crash at the start, as for a later one.
   const auto has_crashed_there = [](const auto& p) {
     return p.is_fault() && p.signal != 0 && !p.host.empty();
   };
-  if (!has_begun_ && options_.survives && any(has_crashed_there)) return yes;
+  if (!has_begun_ && options_.survives && any(has_crashed_there)) return good;
   if (!options_.survives || blame_.is_common_mistake() || (has_failed_ && has_begun_)) {
     // No second node can show whether a crash was the machine's fault.
     const bool may_be_accident = options_.nodes == 1 && has_begun_ && any([](const auto& p) {
                                    return !p.report.outcome && p.exit_code > 128;
                                  });
-    if (!options_.replaces_only_node || !may_be_accident) return no;
-    return options_.survives ? yes : only_from_checkpoint;
+    if (!options_.replaces_only_node || !may_be_accident) return none;
+    return options_.survives ? good : needs_checkpoint;
   }
-  if (any([](const auto& p) { return p.reported(ErrorCode::state_lost); })) return yes;
-  if (has_failed_ || any([](const auto& p) { return p.ending() == Ending::failed; })) return no;
+  if (any([](const auto& p) { return p.reported(ErrorCode::state_lost); })) return good;
+  if (has_failed_ || any([](const auto& p) { return p.ending() == Ending::failed; })) return none;
   // Only another attempt can tell a deadly work item from a coincidence.
-  if (!any(reports_job_failure) || (blame_.suspect() && blame_.suspect()->ends > 1)) return yes;
+  if (!any(reports_job_failure) || (blame_.suspect() && blame_.suspect()->ends > 1)) return good;
   // The supervisor may know of a checkpoint that the nodes could not see.
   const bool lacks_rows = any([](const auto& p) { return p.reported(ErrorCode::rows_lost); });
-  return lacks_rows ? only_from_checkpoint : no;
+  return lacks_rows ? needs_checkpoint : none;
 }
 
 JobPolicy::Result JobPolicy::result() const {
   if (const auto failure = verdict()) {
     const bool was_cut_short =
         signal_ != 0 && success_ == Ending::finished && failure->exit_code == kRetryStatus;
-    return {was_cut_short ? kStoppedEarlyStatus : failure->exit_code, failure->failures, restart()};
+    return {was_cut_short ? kStoppedEarlyStatus : failure->exit_code, failure->failures, outlook()};
   }
   if (success_ == Ending::stopped) return {kStoppedEarlyStatus};
   if (has_signalled_program_) return {128 + signal_};
@@ -337,7 +337,7 @@ JobPolicy::Result JobPolicy::result() const {
   if (kills_all_ || (signal_ != 0 && !has_begun_)) return {kStoppedEarlyStatus};
   const char* reason = signal_ != 0 ? "the job has stopped, but no node could save its progress"
                                     : "no node of the job is left";
-  return {kRetryStatus, {{ErrorCode::unavailable, reason}}, restart()};
+  return {kRetryStatus, {{ErrorCode::unavailable, reason}}, outlook()};
 }
 
 }  // namespace hemiola

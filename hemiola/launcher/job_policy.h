@@ -1,5 +1,5 @@
-// All of the supervisor's decisions: which nodes to start, which processes to kill, and how the job
-// ends. No I/O and no clock.
+// The decisions about the processes of one attempt: which nodes to start, which processes to kill,
+// and what their ends mean. No I/O and no clock.
 //
 //  - The end of a process costs only its node, which is started again (restart_rule.h).
 //  - Until the job has begun, an error ends it if no other machine can do better.
@@ -57,11 +57,11 @@ class JobPolicy {
   };
 
   struct Result {
-    enum class Restart : uint8_t { no, only_from_checkpoint, yes };
+    // For another attempt, judged only by how the processes have ended.
+    enum class Outlook : uint8_t { none, needs_checkpoint, good };
     int exit_code = kDoneStatus;  // unless the job is restarted
     std::vector<RunFailed> failures = {};
-    Restart restart = Restart::no;
-    bool was_false_start = false;  // a machine kept the job from beginning, so nothing was lost
+    Outlook outlook = Outlook::none;
   };
 
   // The caller starts the first process of each node. `history` must outlive this object.
@@ -116,7 +116,7 @@ class JobPolicy {
   void restart_nodes(std::span<const ProcessState> processes, Instant now, Actions& actions);
 
   std::optional<Blame::Verdict> verdict() const;
-  Result::Restart restart() const;
+  Result::Outlook outlook() const;
 
   const Options options_;
   Blame blame_;

@@ -52,8 +52,7 @@ class ModelJob {
     do {
       result = run_attempt();
       ++attempts;
-    } while (flaw_.empty() && result.restart == JobPolicy::Result::Restart::yes &&
-             history_.allows_restart(false));
+    } while (flaw_.empty() && result.outlook == JobPolicy::Result::Outlook::good && attempts < 3);
     constexpr int kCodes[] = {0, 130, 7, 7, 75, 130, 75, 1, 7, 7, 1, 75};
     require(result.exit_code == kCodes[static_cast<int>(fate_)], "wrong exit code");
     require(attempts == 1 || fate_ >= Fate::all_crash, "needless restart");
@@ -423,7 +422,7 @@ TEST(JobPolicy, A_process_that_hangs_in_its_warm_up_does_not_outlive_the_job) {
 }
 
 TEST(JobPolicy, A_crash_at_the_start_is_tried_again_only_in_a_fleet) {
-  using enum JobPolicy::Result::Restart;
+  using enum JobPolicy::Result::Outlook;
   for (const std::string host : {"", "rented"}) {
     FailureHistory history;
     JobPolicy policy({.nodes = 1}, history);
@@ -431,7 +430,7 @@ TEST(JobPolicy, A_crash_at_the_start_is_tried_again_only_in_a_fleet) {
     p.host = host, p.user_program = true, p.running = false;
     p.signal = SIGSEGV, p.exit_code = 128 + SIGSEGV;
     policy.update({&p, 1}, {}, Instant{});
-    EXPECT_EQ(policy.result().restart, host.empty() ? no : yes);
+    EXPECT_EQ(policy.result().outlook, host.empty() ? none : good);
   }
 }
 
@@ -553,7 +552,7 @@ TEST(JobPolicy, Exceptions_in_all_nodes_prevent_a_restart_although_the_first_to_
   policy.update(processes, {}, Instant{} + seconds(1));
   processes[0].running = false;
   policy.update({processes, 1}, {}, Instant{} + seconds(2));
-  EXPECT_EQ(policy.result().restart, JobPolicy::Result::Restart::no);
+  EXPECT_EQ(policy.result().outlook, JobPolicy::Result::Outlook::none);
 }
 
 // A job that has advanced on all its nodes. Each call lets the policy see it one second later.
@@ -594,7 +593,7 @@ class StoppedJob {
     for (auto& [node, p] : processes_) p.running = !p.report.outcome;
     for (int i = 0; i < 1000 && !processes_.empty(); ++i) update();
     EXPECT_TRUE(processes_.empty());
-    EXPECT_EQ(policy_.result().restart, JobPolicy::Result::Restart::no);
+    EXPECT_EQ(policy_.result().outlook, JobPolicy::Result::Outlook::none);
     return policy_.result().exit_code;
   }
 

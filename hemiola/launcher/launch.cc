@@ -146,16 +146,18 @@ int launch(Config config, LaunchOptions options) {
     output.emplace(fleet::OutputBufferOptions{folder ? logs_folder_in(folder->path()) : ""});
     setup.flags.events_file = output->for_events(setup.flags.events_file);
     explain_thread_count(options.command, setup);
+    const auto newest_checkpoint = [&] {
+      EventStream silent({.quiet = true});
+      return runtime::checkpoint_to_resume(setup, "", silent);
+    };
     machines.emplace(setup.engine(), setup.flags, options,
-                     fleet::Fleet::Start{token, copy_to_continue(setup), progress_of_checkpoint});
+                     fleet::Fleet::Start{token, copy_to_continue(setup), progress_of_checkpoint,
+                                         newest_checkpoint});
   } catch (const Error& error) {
     if (options.task) dismiss_tasks(setup.engine(), options, token, exit_code(error.code()));
     throw;
   }
-  return supervise(setup.engine(), setup.flags, *machines, [&] {
-    EventStream silent({.quiet = true});
-    return runtime::checkpoint_to_resume(setup, "", silent);
-  });
+  return supervise(setup.flags, *machines);
 }
 
 }  // namespace hemiola

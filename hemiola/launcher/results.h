@@ -33,6 +33,9 @@ class Results {
   bool lacks_checkpoint() const;
   void begin_attempt() { latest_offered_.reset(); }
   uint32_t next_checkpoint() const;
+  bool has_checkpoint_since(uint32_t number) const {
+    return hemiola::has_checkpoint_since(checkpoints_, number);
+  }
   std::optional<double> age_of_checkpoint() const;  // of the newest, in seconds
   // Exempts it from rotation, and returns its new path. Returns "" if there is none, or if one has
   // been kept already.

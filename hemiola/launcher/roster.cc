@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "hemiola/agent/node_process.h"
 #include "hemiola/launcher/restart_rule.h"
 #include "hemiola/unstable/core/check.h"
 
@@ -61,8 +60,7 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                              .precedes_job = p.precedes_job,
                              .running = true};
     processes_[p.node] = {p.machine, state, {p.instance}};
-    if (retired_.contains(places_[p.node]))
-      processes_[p.node].orders.request = static_cast<char>(NodeProcess::Request::leave);
+    if (retired_.contains(places_[p.node])) request(p.node, NodeProcess::Request::leave);
   }
   set_leader(membership_.nodes() > 0  ? membership_.members[0].instance
              : processes_.contains(0) ? processes_.at(0).state.instance
@@ -739,35 +737,35 @@ void Roster::set_aside(uint32_t node, const std::string& problem, ErrorCode caus
 }
 
 // A failure ends the attempt before the other machines have had their time.
-bool Roster::defer_unready_machines() {
-  if (membership_.nodes() > 0) return false;
+std::vector<MachineId> Roster::unready_machines() const {
+  if (membership_.nodes() > 0) return {};
   // What has failed after join() on so many machines in turn is the program.
-  if (std::ranges::count_if(usable_machines(), &Machine::is_deferred) + 1 >= FailedStarts::kMany)
-    unready_node_0_ = 0;
+  const bool blames_program =
+      std::ranges::count_if(usable_machines(), &Machine::is_deferred) + 1 >= FailedStarts::kMany;
   std::vector<MachineId> unready;
   bool has_other = false;
   for (const Machine* machine : usable_machines()) {
     const MachineId id = machine->status.machine;
     if (machine->is_deferred) continue;
-    if (failed_starts_.empty() ? id == unready_node_0_ : failed_starts_.contains(id)) {
+    if (failed_starts_.empty() ? id == unready_node_0_ && !blames_program
+                               : failed_starts_.contains(id)) {
       unready.push_back(id);
     } else {
       has_other = true;
     }
   }
-  if (!has_other) return false;
-  for (const MachineId id : unready) machines_.at(id).is_deferred = true;
-  return !unready.empty();
+  return has_other ? unready : std::vector<MachineId>();
 }
 
-bool Roster::refuse_broken_machines() {
-  const bool has_worked =
-      has_run_before_ || std::ranges::any_of(good_starts_, [this](MachineId id) {
-        return !failed_starts_.contains(id);
-      });
-  if (!has_worked || membership_.nodes() > 0) return false;
+bool Roster::has_broken_machines() const {
+  const auto has_worked = [this](MachineId id) { return !failed_starts_.contains(id); };
+  return membership_.nodes() == 0 && !failed_starts_.empty() &&
+         (has_run_before_ || std::ranges::any_of(good_starts_, has_worked));
+}
+
+void Roster::refuse_broken_machines() {
+  if (!has_broken_machines()) return;
   for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem, reminder_);
-  return !failed_starts_.empty();
 }
 
 bool Roster::is_collecting() const {

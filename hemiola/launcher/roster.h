@@ -20,6 +20,7 @@
 #include <map>
 #include <set>
 
+#include "hemiola/agent/node_process.h"
 #include "hemiola/control/messages.h"
 #include "hemiola/control/startup_message.h"
 #include "hemiola/launcher/job_status.h"
@@ -55,6 +56,7 @@ class Roster {
   void update(Instant now);
 
   bool has(MachineId machine) const { return machines_.contains(machine); }
+  bool is_connected(MachineId machine) const { return !is_silent(machines_.at(machine)); }
   const Status& status_of(MachineId machine) const { return machines_.at(machine).status; }
   // Its MachineStatus::name, and the reverse. They return "" and 0 if there is no such machine.
   std::string label_of(MachineId machine) const;
@@ -108,6 +110,9 @@ class Roster {
   // scheduler that has signalled all tasks may kill the launcher when the first one exits.
   void stop(int signal);
   Orders::Process& orders_for_node(uint32_t node) { return processes_.at(node).orders; }
+  void request(uint32_t node, NodeProcess::Request what) {
+    orders_for_node(node).request = static_cast<char>(what);
+  }
   // The nodes of the machines that have come and gone since the last call.
   std::vector<uint32_t> take_added_nodes();
   std::vector<uint32_t> take_removed_nodes() { return std::exchange(removed_nodes_, {}); }
@@ -124,11 +129,13 @@ class Roster {
   bool has_lost_member() const;
   // Likewise for the founder, if the job has not come as far as a membership.
   bool has_lost_founder() const { return membership_.nodes() == 0 && !has_founder_; }
-  // Defers the machines whose program has kept this attempt from beginning, by failing or by not
-  // joining in time, provided that another can begin the next. Returns whether there were any.
-  bool defer_unready_machines();
-  // Refuses those whose program has failed, provided that it has worked elsewhere. Likewise.
-  bool refuse_broken_machines();
+  // The machines whose program has kept this attempt from beginning, by failing or by not joining
+  // in time, provided that another can begin the next.
+  std::vector<MachineId> unready_machines() const;
+  void defer(MachineId machine) { machines_.at(machine).is_deferred = true; }
+  // Whether a program has failed on some machines, although it has worked elsewhere.
+  bool has_broken_machines() const;
+  void refuse_broken_machines();
 
  private:
   struct Machine {

@@ -327,7 +327,9 @@ class ModelFleet {
     } else if (!roster_->is_collecting()) {
       is_done_ = policy_->result().exit_code == kDoneStatus && roster_->has_results();
       is_stopping_ = false;
-      if (sabotage_ != Sabotage::no_deferral) roster_->defer_unready_machines();
+      for (const MachineId machine : roster_->unready_machines()) {
+        if (sabotage_ != Sabotage::no_deferral) roster_->defer(machine);
+      }
       policy_.reset();
     }
     save();

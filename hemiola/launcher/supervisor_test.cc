@@ -78,7 +78,7 @@ class Supervise : public testing::Test {
   int run() {
     testing::internal::CaptureStderr();
     fleet::Fleet machine(config_, flags_, options_, {});
-    const int status = supervise(config_, flags_, machine, [] { return ResumeFlags{}; });
+    const int status = supervise(flags_, machine);
     printed_ = testing::internal::GetCapturedStderr();
     return status;
   }
