@@ -33,9 +33,6 @@ namespace hemiola::fleet {
 namespace {
 
 constexpr int kAgentIntervalMs = 100;
-// If the launcher is gone for all, the leader stops the job. The others leave this much later, in
-// case it is gone only for them.
-constexpr Duration kLeadersHeadStart = seconds(30);
 constexpr Duration kLateCheckpoint = seconds(60), kWarningInterval = seconds(600);
 constexpr Duration kShortOutage = seconds(10);
 // For how long a machine that leaves hopes for a lost launcher to return and take its checkpoint.
@@ -449,7 +446,7 @@ class Agent {
     }
     report_outage(problem);
     const Duration overdue = now_ - detached_at_ - welcome_.patience;
-    if (overdue > (leads_ ? Duration{} : kLeadersHeadStart)) abandon_nodes();
+    if (overdue > Duration{}) abandon_nodes();
     if (is_leaving_ && workspace_) workspace_->release_askers();
     if (!is_idle() ||
         !(is_leaving_ || is_refused_ || (overdue > Duration{} && !options_.keeps_dialling)))
@@ -482,8 +479,8 @@ class Agent {
     }
   }
 
-  static void ask_to_leave(NodeProcess& process) {
-    process.request(NodeProcess::Request::leave_now);
+  static void ask_to_leave(NodeProcess& process, NodeProcess::Request request) {
+    process.request(request);
     const NodeReport report = process.state().report;
     if (!report.joined || report.awaits_code) process.kill();
   }
@@ -491,16 +488,14 @@ class Agent {
   void leave() {
     print_to_own_log("leaving the job; send a second signal to stop immediately");
     is_leaving_ = true;
-    for_each_process(ask_to_leave);
+    for_each_process(std::bind_back(ask_to_leave, NodeProcess::Request::leave_now));
   }
 
   void abandon_nodes() {
     std::erase_if(children_, [](const auto& entry) { return !entry.second.state.running; });
     if (children_.empty()) return;
-    for (auto& [instance, child] : children_) {
-      if (leads_) child.process->request(NodeProcess::Request::end_job);
-      ask_to_leave(*child.process);
-    }
+    for (auto& [instance, child] : children_)
+      ask_to_leave(*child.process, NodeProcess::Request::launcher_lost);
     abandoned_.merge(children_);
     abandoned_at_ = now_;
   }

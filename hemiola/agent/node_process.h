@@ -31,7 +31,7 @@ struct NodeCommand {
 class NodeProcess {
  public:
   // Each request is sent as one byte (net/leave_requests.h).
-  enum class Request : char { leave = 'l', leave_now = 'p', end_job = 'e' };
+  enum class Request : char { leave = 'l', leave_now = 'p', end_job = 'e', launcher_lost = 'c' };
 
   // Starts the process, which is killed if the calling process ends. Throws Error.
   // REQUIRES: this process has no other thread.

@@ -71,7 +71,8 @@ inline std::optional<Join> decode_join(const Bytes& body) {
   return in.ok() && header.version != kWireVersion ? header : try_decode<Join>(body);
 }
 
-// leader → all: a Membership (core/membership.h).
+// leader → all: a Membership (core/membership.h). With a membership store, one goes only from or to
+// a member that is cut off from it (membership/store_monitor.h).
 
 // node → leader: the node has its links and its parameters. `blocks_reassigned` counts the blocks
 // that its workers left unfinished at the membership change.
@@ -110,6 +111,8 @@ struct LinkState {
 // A node's links that are not good in both directions; usually none.
 using LinkReport = std::vector<LinkState>;
 
+enum class StoreAccess : uint8_t { none, through_member, direct };
+
 // Sent regularly on the links that heartbeat_plan.h chooses.
 struct Heartbeat {
   uint64_t number = 0;  // counts the sender's heartbeats
@@ -127,10 +130,11 @@ struct Heartbeat {
   Activities activities = 0;  // of the sender's workers; from the leader, of all
   HangLimits hang_limits;
   std::vector<Debt> debts;  // from the leader
+  StoreAccess store_access = StoreAccess::direct;
 
   auto fields() {
     return std::tie(number, elapsed, instance, shutting_down, links, roll_call, answers, alert,
-                    opens_all_links, awaited_sum, activities, hang_limits, debts);
+                    opens_all_links, awaited_sum, activities, hang_limits, debts, store_access);
   }
 };
 

@@ -20,6 +20,7 @@ bool is_bound_to_membership(Kind kind) {
   switch (kind) {
     case Kind::join:
     case Kind::membership:
+    case Kind::proposal:
     case Kind::heartbeat:
     case Kind::failed:
     case Kind::finished:
@@ -85,7 +86,11 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   for (const auto& [from, request] : std::exchange(deferred_requests_, {})) {
     coordinator_->on_message(request, now, out);
   }
-  const bool can_propose = !store_.unreachable_since() && !store_.belongs_to_other_run();
+  if (const auto relay = relay_to_store()) {
+    for (const Outbox::Proposal& proposal : std::exchange(out.proposals, {}))
+      out.send(*relay, Kind::proposal, encode(proposal.membership));
+  }
+  const bool can_propose = can_store() && !store_.belongs_to_other_run();
   wants_pause_ = is_shutting_down() || (can_propose && coordinator_->has_node_to_admit() &&
                                         coordinator_->have_all_caught_up());
 }
@@ -128,7 +133,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     coordinator_->drain_with(node_.drain);
     coordinator_->on_tick(now, out, all_heard);
     status_.set_leader_status(coordinator_->status(now), now);
-    if (phase_ == Phase::running && !store_.unreachable_since()) {
+    if (phase_ == Phase::running && can_store()) {
       if (auto standings =
               coordinator_->judge_machines(node_.state_size(), rebalancing_.is_expected, now, out);
           !standings.empty())
@@ -144,6 +149,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   send_heartbeats(now, out);
   check_silent_peers(now, out);
   review_links(now, out);
+  if (has_lost_launcher_ && tracks_members()) on_leave_requested({.may_wait = true}, out);
   wait_while_blocked(now, out);
   leave_if_in_the_way(now, out);
   if (phase_ == Phase::over) return;
@@ -182,6 +188,9 @@ Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
       leads ? status_.activities_in(membership_) : status_.activities_of(options_.self);
   heartbeat.hang_limits = hang_detector_.limits;
   heartbeat.debts = leads ? accounts_.debts(now) : std::vector<Debt>();
+  heartbeat.store_access = !store_.unreachable_since() ? StoreAccess::direct
+                           : can_store()               ? StoreAccess::through_member
+                                                       : StoreAccess::none;
   const MemberLinks& links = link_monitor_.links();
   heartbeat.links = links.report(membership_, now);
   if (!tracks_members() || !leads || !heartbeat_plan_.is_large(membership_)) return heartbeat;
@@ -244,6 +253,10 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
     out.send(from, Kind::heartbeat, encode(answer));
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
+  store_.on_heartbeat(from, heartbeat.store_access);
+  if (heartbeat.store_access != StoreAccess::direct && membership_.has(from) &&
+      generation < membership_.generation)
+    out.send(from, Kind::membership, encode(membership_));
   status_.set_activities(from, heartbeat.activities);
   hang_detector_.limits.merge(heartbeat.hang_limits);
   if (coordinates() && generation == membership_.generation) {
@@ -466,6 +479,9 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     const auto standby = try_decode<Standby>(message.body);
     valid = joining_.is_standby = standby.has_value();
     if (valid) report_standby(standby->reason);
+  } else if (options_.survives_failures &&
+             (message.kind == Kind::membership || message.kind == Kind::proposal)) {
+    valid = on_relayed_membership(message, now, out);
   } else if (is_part_of_child) {
     valid = on_part_of_child(message, now, out);
   } else if (message.kind == Kind::reduce_sum) {
@@ -508,9 +524,7 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
     case Kind::membership: {
       auto membership = try_decode<Membership>(message.body);
       if (!membership || membership->nodes() > max_nodes(options_)) return false;
-      if (!options_.survives_failures) {
-        on_membership(std::move(*membership), now, out);
-      }
+      on_membership(std::move(*membership), now, out);
       return true;
     }
     case Kind::start: {

@@ -224,6 +224,11 @@ class ClusterStateMachine : public StateMachine {
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(std::vector<Member> started, Instant now, Outbox& out);
   void restore_membership(Generation stored, Outbox& out);
+  // The member that passes on the proposals of this node, if it is cut off from the store.
+  std::optional<NodeId> relay_to_store() const;
+  bool can_store() const { return !store_.unreachable_since() || relay_to_store(); }
+  // Returns false if the message is invalid.
+  bool on_relayed_membership(const Envelope& message, Instant now, Outbox& out);
 
   // Failed links in a job that survives failures: state_machine_failures.cc.
   // Whether the job survives failures, has a membership and has not ended.
@@ -252,8 +257,9 @@ class ClusterStateMachine : public StateMachine {
   JobOver outcome_of(const Failed& cause, bool others_continue) const;
   bool may_end(NodeId sender) const;
   void on_end(const End& end, NodeId sender, Outbox& out);
-  void on_leave_requested(const LeaveAsked& request, Outbox& out);
+  void on_leave_requested(LeaveAsked request, Outbox& out);
   void send_leave_request(Outbox& out);
+  bool is_job_cut_off_from_store() const;
   void end_after_leaving(Outbox& out);
   void leave_if_in_the_way(Instant now, Outbox& out);
   void end_as_hung(Outbox& out);
@@ -299,6 +305,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<Blocked> blocked_;
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
+  bool has_lost_launcher_ = false;
   std::atomic<bool> wants_pause_ = false;
   NodeLink node_;
   bool was_hung_ = false;  // it has asked to leave for that reason

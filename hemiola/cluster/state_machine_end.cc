@@ -67,7 +67,9 @@ JobOver ClusterStateMachine::outcome_of(const Failed& cause, bool others_continu
 }
 
 // The leader decides when a node may leave. The request is repeated under each new membership.
-void ClusterStateMachine::on_leave_requested(const LeaveAsked& request, Outbox& out) {
+void ClusterStateMachine::on_leave_requested(LeaveAsked request, Outbox& out) {
+  has_lost_launcher_ |= request.has_lost_launcher;
+  request.whole_job |= has_lost_launcher_ && is_job_cut_off_from_store();
   const auto urgency = [](const LeaveAsked& a) { return a.whole_job ? 2 : a.may_wait ? 0 : 1; };
   if (leave_request_ && urgency(*leave_request_) >= urgency(request)) return;
   leave_request_ = request;
@@ -76,6 +78,17 @@ void ClusterStateMachine::on_leave_requested(const LeaveAsked& request, Outbox& 
   const bool stops_founder = request.whole_job && !is_member && joining_.members == 0;
   if (is_member || stops_founder) send_leave_request(out);
   if (!is_member && !(stops_founder && coordinates())) end_after_leaving(out);
+}
+
+// The last word of a member whose link has failed counts too, because the job may go on there. In a
+// large job only the leader hears all members, and says whether one of them reaches the store.
+bool ClusterStateMachine::is_job_cut_off_from_store() const {
+  const auto reaches_store = [this](const Member& m) {
+    const StoreAccess access = store_.access_of(m.node);
+    return access == StoreAccess::direct || (access != StoreAccess::none && m.node == leader());
+  };
+  return !membership_.members.empty() && store_.unreachable_since() &&
+         std::ranges::none_of(membership_.members, reaches_store);
 }
 
 void ClusterStateMachine::send_leave_request(Outbox& out) {

@@ -111,7 +111,7 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
                                            Instant now, Outbox& out) {
   // After a proposal only a new membership lets the job go on, even if the links recover. So a
   // minority makes none that cannot be stored.
-  if (!survivors.may_continue() || (!survivors.has_quorum() && store_.unreachable_since())) {
+  if (!survivors.may_continue() || (!survivors.has_quorum() && !can_store())) {
     if (coordinates()) coordinator_->hold_membership();
     return;
   }
@@ -130,11 +130,11 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
 std::string ClusterStateMachine::why_blocked(Instant now) const {
   auto lost_node = coordinates() ? coordinator_->first_removed() : std::nullopt;
   if (!lost_node) lost_node = link_monitor_.links().first_lost();
-  if (lost_node && store_.unreachable_since()) {
+  if (lost_node && !can_store()) {
     return name_of(*lost_node) + " is lost and the membership store has not answered for " +
            text_of(now - *store_.unreachable_since());
   }
-  if (coordinates() && coordinator_->is_admitting() && store_.unreachable_since()) {
+  if (coordinates() && coordinator_->is_admitting() && !can_store()) {
     return "a node is being admitted and the membership store has not answered for " +
            text_of(now - *store_.unreachable_since());
   }

@@ -243,7 +243,7 @@ void ClusterStateMachine::start(const Start& start, Instant now, Outbox& out) {
 void ClusterStateMachine::rebalance_if_due(Instant now, Outbox& out) {
   if (!rebalancing_.wanted || rebalancing_.deferrals > 0) return;
   if (phase_ != Phase::running || !coordinates() || !options_.survives_failures) return;
-  if (store_.unreachable_since() || store_.belongs_to_other_run()) return;
+  if (!can_store() || store_.belongs_to_other_run()) return;
   coordinator_->rebalance(now, out);
 }
 
@@ -271,6 +271,28 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
   // If an earlier process of this node is the leader, its successor will admit this one.
   const Member& first = membership.members[0];
   if (first.node != options_.self) join_through(first.node, first.address, now, out);
+}
+
+std::optional<NodeId> ClusterStateMachine::relay_to_store() const {
+  if (!store_.unreachable_since()) return std::nullopt;
+  for (const Member& m : membership_.members) {
+    if (store_.access_of(m.node) == StoreAccess::direct && connections_.is_connected(m.node) &&
+        !link_monitor_.failed_peers().contains(m.node))
+      return m.node;
+  }
+  return std::nullopt;
+}
+
+bool ClusterStateMachine::on_relayed_membership(const Envelope& message, Instant now, Outbox& out) {
+  auto membership = try_decode<Membership>(message.body);
+  if (!membership || membership->nodes() > max_nodes(options_)) return false;
+  if (!membership_.has(message.from)) return true;
+  // A proposal is never passed on twice, because its sender repeats it.
+  if (message.kind == Kind::proposal && !store_.unreachable_since())
+    out.proposals.push_back({Generation{membership->generation.value - 1}, *membership});
+  if (message.kind == Kind::membership && store_.unreachable_since())
+    on_membership(std::move(*membership), now, out);
+  return true;
 }
 
 // The store has no membership, so the nodes that are present form one. A founder that has been

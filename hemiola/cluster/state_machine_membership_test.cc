@@ -74,6 +74,8 @@ class ClusterMembership : public testing::Test {
     if (const auto* stored = std::get_if<MembershipStored>(&event)) {
       generation_ = std::max(generation_, stored->membership.generation);
     }
+    if (std::holds_alternative<StoreLost>(event)) peers_access_ = StoreAccess::none;
+    if (std::holds_alternative<MembershipStored>(event)) peers_access_ = StoreAccess::direct;
     machine_->on(event, now_, out_);
   }
   void receive(uint32_t from, Kind kind, Bytes body) {
@@ -82,6 +84,7 @@ class ClusterMembership : public testing::Test {
   void receive_heartbeat(uint32_t from, uint64_t instance) {
     Heartbeat heartbeat;
     heartbeat.instance = instance;
+    heartbeat.store_access = peers_access_;
     heartbeat.answers = UINT64_MAX;  // answers every roll call
     for (const uint32_t n : suspects_) heartbeat.links.push_back({NodeId{n}, Reception::failed});
     on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, Kind::heartbeat, encode(heartbeat)}});
@@ -106,6 +109,7 @@ class ClusterMembership : public testing::Test {
   }
 
   std::unique_ptr<ClusterStateMachine> machine_;
+  StoreAccess peers_access_ = StoreAccess::direct;  // the store is away for all nodes or for none
   bool loads_data_first_ = false;
   Generation generation_;           // of the peers
   std::vector<uint32_t> suspects_;  // the nodes that the peers report as failed

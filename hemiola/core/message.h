@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 51;
+inline constexpr uint16_t kWireVersion = 52;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -46,6 +46,7 @@ enum class Kind : uint16_t {
   failed = 0x0106,    // a node reports a failure that may end the job
   finished = 0x0107,  // a worker has finished
   end = 0x0108,       // the job is over, or a request to join is refused
+  proposal = 0x0109,  // a membership, which the receiver passes on to the store
   want_block = 0x0110,
   give_block = 0x0111,
   reduce_part = 0x0112,  // a contribution to a sum over all workers

@@ -100,6 +100,8 @@ struct LeaveAsked {
   // True if the computer stays available, so the node may stay for as long as the job needs it. If
   // false, a job that cannot continue without the node writes a checkpoint and stops.
   bool may_wait = false;
+  // Its agent has given up on the launcher. If no member reaches that, the whole job shuts down.
+  bool has_lost_launcher = false;
 };
 // The current content of the membership store. Generation 0 means that it is still empty.
 struct MembershipStored {

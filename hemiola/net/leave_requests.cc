@@ -69,8 +69,8 @@ void LeaveRequests::read_commands(bool& open) {
   const ssize_t n = ::read(control_, &command, 1);
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return;
   if (n <= 0) ::_exit(1);
-  open = command == 'l' || command == 'p' || command == 'e';
-  if (open) request_leave(command == 'e', command == 'l');
+  open = command == 'l' || command == 'p' || command == 'e' || command == 'c';
+  if (open) request_leave({command == 'e', command == 'l' || command == 'c', command == 'c'});
 }
 
 void LeaveRequests::signalled(int signal) {
@@ -80,14 +80,15 @@ void LeaveRequests::signalled(int signal) {
     ::_exit(kInterruptedExitCode);
   }
   if (occurrence == SignalTimes::Occurrence::repeated && started_by_ == StartedBy::user) return;
-  request_leave(started_by_ == StartedBy::launcher && signal != SIGTERM);
+  request_leave({.whole_job = started_by_ == StartedBy::launcher && signal != SIGTERM});
 }
 
-void LeaveRequests::request_leave(bool whole_job, bool may_wait) {
+void LeaveRequests::request_leave(LeaveAsked asked) {
   const std::lock_guard lock(mutex_);
   if (!listener_ && started_by_ == StartedBy::launcher) {
-    waiting_ = {whole_job || (waiting_ && waiting_->whole_job),
-                may_wait && (!waiting_ || waiting_->may_wait)};
+    const LeaveAsked earlier = waiting_.value_or(asked);
+    waiting_ = {asked.whole_job || earlier.whole_job, asked.may_wait && earlier.may_wait,
+                asked.has_lost_launcher || earlier.has_lost_launcher};
     return;
   }
   if (!listener_) {
@@ -99,7 +100,7 @@ void LeaveRequests::request_leave(bool whole_job, bool may_wait) {
         "\nhemiola: shutting down gracefully and saving progress; send a second signal to stop "
         "immediately\n");
   }
-  listener_({whole_job, may_wait});
+  listener_(asked);
 }
 
 }  // namespace hemiola::net

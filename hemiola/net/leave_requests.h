@@ -47,7 +47,8 @@ class LeaveRequests {
   };
 
   // `control` is -1, or a descriptor on which the supervisor sends 'l' (leave once enough nodes
-  // remain), 'p' (preempted: leave in any case) or 'e' (end the job). End of file ends the process.
+  // remain), 'p' (preempted: leave in any case), 'e' (end the job) or 'c' (cut off from the launcher:
+  // like 'l', or like 'e' if all members are). End of file ends the process.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
@@ -65,8 +66,7 @@ class LeaveRequests {
   void watch();
   void read_commands(bool& open);  // clears `open` if control_ should not be read again
   void signalled(int signal);
-  // With `may_wait` the node stays while the job would fall below `cluster.min_nodes` without it.
-  void request_leave(bool whole_job, bool may_wait = false);
+  void request_leave(LeaveAsked asked);
 
   const StartedBy started_by_;
   const int control_;

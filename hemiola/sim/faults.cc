@@ -46,7 +46,9 @@ Fault store_data_loss(Instant at) {
   return {Fault::Kind::store_data_loss, at, NodeId{0}, NodeId{0}};
 }
 
-Fault leave(Instant at, NodeId node) { return {Fault::Kind::leave, at, node, node}; }
+Fault leave(Instant at, NodeId node, LeaveAsked request) {
+  return {.kind = Fault::Kind::leave, .at = at, .a = node, .b = node, .request = request};
+}
 
 const char* plural_of(Fault::Kind kind) {
   static constexpr const char* kNames[] = {

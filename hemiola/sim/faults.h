@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/types.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/sim/network.h"
 
 namespace hemiola::sim {
@@ -35,6 +35,7 @@ struct Fault {
   Duration extra{};    // clog: added to the latency; store_outage: `unnoticed`
   double factor = 1;   // slow: work takes this many times as long
   bool reset = false;  // drop_link: to each end it looks as if the other had closed the connection
+  LeaveAsked request = {};  // leave
 };
 
 // Loses the messages in flight in both directions. Both ends get PeerLost, and after `span` PeerUp.
@@ -67,7 +68,7 @@ Fault cut_from_store(Instant at, NodeId node, Duration span);
 // The membership store loses the membership, as if there had never been one.
 Fault store_data_loss(Instant at);
 
-Fault leave(Instant at, NodeId node);
+Fault leave(Instant at, NodeId node, LeaveAsked request = {});
 
 // For example "freeze node 2 at 1.500000 s for 0.250000 s"
 std::string to_string(const Fault& fault);

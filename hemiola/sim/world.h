@@ -114,6 +114,8 @@ class World {
   void inject(const Fault& fault);
 
   Instant now() const { return now_; }
+  // For a model of a device that blocks its caller. Null unless a worker or background work runs.
+  WorkerPort* running_worker() const { return running_; }
   size_t nodes() const { return nodes_.size(); }
   NodeCore& core(NodeId id) { return *node(id).core; }
   const NodeCounters& counters(NodeId id) const { return nodes_[id.value]->counters; }
@@ -155,6 +157,7 @@ class World {
     bool admitted = false;  // message: Network::admit() has added the time to receive it
     bool again = false;     // peer_up: the peer was connected before
     bool closed = false;    // peer_lost: the other end has closed the connection
+    LeaveAsked request = {};  // leave_asked
     Kind kind{};
     bool is_from_background = false;  // call
     NodeId node;                      // the node that gets the event
@@ -294,6 +297,7 @@ class World {
   std::unique_ptr<Network> network_;
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
+  Worker* running_ = nullptr;
   Membership stored_;                             // in the membership store
   Instant store_outage_until_, store_outage_noticed_at_;
   std::optional<Instant> minority_since_;  // its first proposal under `stored_`

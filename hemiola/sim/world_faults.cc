@@ -274,8 +274,8 @@ void World::apply(const Fault& fault) {
     case Fault::Kind::restart:
       return restart_node(fault.a);
     case Fault::Kind::leave:
-      if (!gone(fault.a)) push(now_, {.type = EventType::leave_asked, .node = fault.a});
-      return;
+      if (gone(fault.a)) return;
+      return push(now_, {.type = EventType::leave_asked, .request = fault.request, .node = fault.a});
     case Fault::Kind::store_outage:
       store_outage_until_ = std::max(store_outage_until_, end);
       store_outage_noticed_at_ = now_ + fault.extra;

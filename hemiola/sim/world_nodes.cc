@@ -86,7 +86,7 @@ Event World::event_of(Record& record) {
     case EventType::store_lost:
       return StoreLost{"simulated outage"};
     case EventType::leave_asked:
-      return LeaveAsked{};
+      return record.request;
     default:
       return PeerLost{.peer = record.peer, .why = record.why, .closed = record.closed};
   }
@@ -381,7 +381,9 @@ void World::resume(uint32_t slot) {
   }
   release_slot(slot);
   trace_.note(uint64_t{worker.id_.value} << 32 | static_cast<uint64_t>(now_.ns & UINT32_MAX));
+  running_ = &worker;
   worker.fiber_.resume();
+  running_ = nullptr;
   if (!worker.fiber_.finished()) return;
   if (std::erase(state.background, worker.index_) == 0) --workers_left_;
   if (trace_.recording()) {

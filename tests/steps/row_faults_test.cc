@@ -138,9 +138,10 @@ TEST(RowFaults, Nodes_that_leave_hand_over_the_only_copy_of_their_rows) {
                       .settings = {"sync.copies=1"}};
     const auto spared = static_cast<uint32_t>(random.below(3));
     for (uint32_t node = 0; node < 4; ++node) {
-      const auto fault = node == 3 ? sim::restart : sim::leave;
-      if (node != spared)
-        hardware.faults.push_back(fault(at(random.uniform(0.05, 0.3)), NodeId{node}));
+      if (node == spared) continue;
+      const Instant time = at(random.uniform(0.05, 0.3));
+      hardware.faults.push_back(node == 3 ? sim::restart(time, NodeId{node})
+                                          : sim::leave(time, NodeId{node}));
     }
     hardware.on_log = [&](Instant, std::string_view line) {
       departures += line.ends_with("has left");

@@ -18,7 +18,8 @@ void StoreMonitor::on_unreachable(const std::string& why, Level level, Instant n
   if (unreachable_since_) return;
   unreachable_since_ = now;
   out.log(level, "the membership store is not responding (" + why +
-                     "): training continues, but no node can join or leave");
+                     "): training continues, but a node can join or leave only if another "
+                     "member reaches it");
 }
 
 void StoreMonitor::on_answer(Outbox& out) {

@@ -3,11 +3,16 @@
 // The store may stop answering, lose the membership, or then get that of a job that has begun
 // again. Training continues in all three cases, but the node must know about them before it changes
 // the membership.
+//
+// If the store is out of reach only for some members, another one passes their proposals on, and
+// sends them what has been stored.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
+#include "hemiola/cluster/messages.h"
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {
@@ -20,6 +25,11 @@ class StoreMonitor {
   const std::optional<Instant>& unreachable_since() const { return unreachable_since_; }
   // The time for which this process was suspended does not count as an outage of the store.
   void discount(Duration suspended, Instant now);
+
+  void on_heartbeat(NodeId member, StoreAccess access) { members_[member] = access; }
+  StoreAccess access_of(NodeId member) const {
+    return members_.contains(member) ? members_.at(member) : StoreAccess::none;
+  }
 
   // Call these with the store's answers while this node is joining.
   void on_membership_present();
@@ -39,6 +49,7 @@ class StoreMonitor {
 
  private:
   std::optional<Instant> unreachable_since_;
+  std::map<NodeId, StoreAccess> members_;
   bool has_seen_membership_ = false;
   std::optional<Instant> absent_since_;
   bool belongs_to_other_run_ = false;
