@@ -133,6 +133,7 @@ EXCEPTIONS = {
     "hemiola/agent/agent.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/launcher/job.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launcher/job_decision.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/agent/agent_policy.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/agent/folder_copy.cc": "tested with its sender: launcher/shared_folder_test.cc",
     "hemiola/launcher/fleet.cc": "needs real processes: python/tests/fleet_test.py",
     "hemiola/launcher/hosts.cc": "needs real processes: python/tests/fleet_test.py",

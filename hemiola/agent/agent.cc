@@ -5,8 +5,10 @@
 
 #include <filesystem>
 #include <list>
+#include <ranges>
 #include <sstream>
 
+#include "hemiola/agent/agent_policy.h"
 #include "hemiola/agent/folder_copy.h"
 #include "hemiola/agent/gateway.h"
 #include "hemiola/agent/gpus.h"
@@ -35,8 +37,6 @@ namespace {
 constexpr int kAgentIntervalMs = 100;
 constexpr Duration kLateCheckpoint = seconds(60), kWarningInterval = seconds(600);
 constexpr Duration kShortOutage = seconds(10);
-// For how long a machine that leaves hopes for a lost launcher to return and take its checkpoint.
-constexpr Duration kLastUploadWait = seconds(30);
 
 class Agent {
  public:
@@ -60,18 +60,18 @@ class Agent {
       serve_launcher();
       if (dismissal_) break;
       if (is_child_ && !uplink_.error().empty()) return kRetryStatus;
-      if (!uplink_.is_open() || !is_attached_) do_without_launcher();
+      if (!uplink_.is_open() || !policy_.is_attached()) do_without_launcher();
       serve_nodes();
+      consult_policy();
       gateway_.serve(now_);
-      has_more = is_attached_ && send_bulk();
-      if (!is_attached_) continue;
-      if (orders_ && abandoned_.empty()) obey(*std::exchange(orders_, std::nullopt));
+      has_more = policy_.is_attached() && send_bulk();
+      if (!policy_.is_attached()) continue;
       send_status();
       warn_of_late_checkpoint();
     }
     children_.clear();
     const int code = dismissal_->exit_code;
-    if (workspace_ && is_attached_ && (code == kDoneStatus || code == kStoppedEarlyStatus))
+    if (workspace_ && policy_.is_attached() && (code == kDoneStatus || code == kStoppedEarlyStatus))
       workspace_->remove();
     if (!shares_log() || !(dismissal_->ends_job || is_child_)) print_notice(dismissal_->reason);
     return code;
@@ -84,7 +84,6 @@ class Agent {
   struct Child {
     std::optional<NodeProcess> process;
     ProcessState state;
-    Orders::Process obeyed;
   };
   struct Request {
     net::Fd asker;
@@ -107,20 +106,22 @@ class Agent {
     if (output_) output_->watch(fds);
     if (store_) store_->watch(fds);
     for (const Request& request : requests_) fds.push_back({request.asker.get(), POLLIN, 0});
-    for_each_process([&](NodeProcess& process) { process.watch(fds); });
+    for (const auto& [instance, child] : children_) {
+      if (child.process) child.process->watch(fds);
+    }
     ::poll(fds.data(), fds.size(), has_more ? 0 : kAgentIntervalMs);
   }
 
   // ---- The launcher
 
   void send(Message message) {
-    if (is_attached_) uplink_.send(encode_message(std::move(message)));
+    if (policy_.is_attached()) uplink_.send(encode_message(std::move(message)));
   }
 
   void tell_launcher(const std::string& text) {
     // The launcher names a machine at its first status.
     const std::string sender =
-        is_attached_ ? "" : "a machine with the host name " + options_.name + ": ";
+        policy_.is_attached() ? "" : "a machine with the host name " + options_.name + ": ";
     uplink_.send(encode_message(Printed{.notice = sender + text}));
   }
 
@@ -182,7 +183,7 @@ class Agent {
       const auto* welcome = std::get_if<Welcome>(&message);
       if (welcome && refuses(*welcome)) break;
       // A scheduler's first task may fail before it has a run.
-      const bool is_expected = welcome || is_attached_ || fetching_ ||
+      const bool is_expected = welcome || policy_.is_attached() || fetching_ ||
                                (!workspace_ && std::holds_alternative<Dismissal>(message));
       if (is_expected) std::visit([this](auto& m) { on(m); }, message);
     }
@@ -257,7 +258,7 @@ class Agent {
   }
 
   void continue_fetching(std::optional<Fetch> fetch) {
-    detached_at_ = now_;
+    policy_.on_detached(now_);
     if (fetch) uplink_.send(encode_message(std::move(*fetch)));
     if (const std::string summary = copy_->take_summary(); !summary.empty()) {
       print_to_own_log(summary);
@@ -321,12 +322,11 @@ class Agent {
       left_keys_.insert(earlier);
       workspace_->forget_uploads();
     }
-    welcome_.patience = welcome.patience;
     launchers_folder_ = welcome.run_folder;
     workspace_->on_new_channel();
     gateway_.set_launcher_host(uplink_.launcher_host());
     gateway_.set_uses_tcp(welcome.uses_tcp);
-    is_attached_ = true;
+    policy_.on_attached(welcome.patience);
     has_offered_to_launch_ = false;
     last_status_.clear();
     last_error_.clear();
@@ -335,12 +335,12 @@ class Agent {
   }
 
   void on(const Orders& orders) {
-    if (is_attached_) orders_ = orders;
+    if (policy_.is_attached()) policy_.on_orders(orders);
   }
 
   // If this machine becomes the launcher, others may name it, and so trust what it has kept.
   void on(SavedAttempt& attempt) {
-    if (!is_attached_) return;
+    if (!policy_.is_attached()) return;
     attempt.startup = encode_as_text(permitted(attempt.startup));
     workspace_->keep(attempt);
   }
@@ -355,12 +355,10 @@ class Agent {
   // A scheduler may end all tasks when one fails, so a task that was refused waits for the job's
   // end.
   void on(const Dismissal& dismissal) {
-    if (!options_.scheduler_job || dismissal.ends_job || is_leaving_) {
+    if (!options_.scheduler_job || dismissal.ends_job || policy_.is_leaving()) {
       dismissal_ = dismissal;
     } else {
-      children_.clear();
-      orders_.reset();
-      is_refused_ = true;
+      policy_.on_refused();
     }
   }
   void on(const LinkRequest& request) { gateway_.on(request, now_); }
@@ -390,12 +388,13 @@ class Agent {
                   .is_announced = options_.is_announced,
                   .slots = options_.slots,
                   .sees_run_folder = workspace_->is_shared(),
-                  .is_leaving = is_leaving_,
-                  .is_uploading = workspace_->is_uploading() || !abandoned_.empty(),
+                  .is_leaving = policy_.is_leaving(),
+                  .is_uploading = workspace_->is_uploading() || policy_.has_abandoned(),
                   .probes = gateway_.probes(),
                   .working_directory = working_directory_,
                   .home = home_};
-    for (const auto& [instance, child] : children_) status.processes.push_back(child.state);
+    status.processes = states();
+    std::erase_if(status.processes, [&](auto& p) { return policy_.is_abandoned(p.instance); });
     const Bytes bytes = encode_message(std::move(status));
     if (std::exchange(last_status_, as_text(bytes)) != as_text(bytes)) uplink_.send(bytes);
   }
@@ -409,8 +408,7 @@ class Agent {
   }
 
   void on_launcher_lost() {
-    detached_at_ = now_;
-    orders_.reset();
+    policy_.on_detached(now_);
     store_.reset();
     if (welcome_.port == 0 || !dials_launcher()) return;
     std::set<std::string> successors;
@@ -424,9 +422,9 @@ class Agent {
     if (std::exchange(last_error_, problem) != problem && (workspace_ || !shares_log())) {
       print_notice(problem + (options_.keeps_dialling
                                   ? "; trying again"
-                                  : "; trying for " + human_seconds(welcome_.patience.seconds())));
+                                  : "; trying for " + human_seconds(policy_.patience().seconds())));
     }
-    if (!workspace_ || !options_.keeps_dialling || now_ - detached_at_ < kShortOutage ||
+    if (!workspace_ || !options_.keeps_dialling || policy_.outage(now_) < kShortOutage ||
         std::exchange(has_offered_to_launch_, true))
       return;
     print_notice(
@@ -435,83 +433,62 @@ class Agent {
         launch_command(workspace_->path()));
   }
 
+  std::string outage_text() const {
+    return fmt::format("cannot reach the launcher at {}: {}", options_.launcher, uplink_.error());
+  }
+
   void do_without_launcher() {
-    if (std::exchange(is_attached_, false)) on_launcher_lost();
-    const std::string problem =
-        fmt::format("cannot reach the launcher at {}: {}", options_.launcher, uplink_.error());
+    if (policy_.is_attached()) on_launcher_lost();
     if (!workspace_ && uplink_.was_refused()) {
-      throw Error(problem + (options_.scheduler_job
-                                 ? "; give all tasks the same HEMIOLA_TOKEN and version"
-                                 : ""));
+      throw Error(outage_text() + (options_.scheduler_job
+                                       ? "; give all tasks the same HEMIOLA_TOKEN and version"
+                                       : ""));
     }
-    report_outage(problem);
-    const Duration overdue = now_ - detached_at_ - welcome_.patience;
-    if (overdue > Duration{}) abandon_nodes();
-    if (is_leaving_ && workspace_) workspace_->release_askers();
-    if (!is_idle() ||
-        !(is_leaving_ || is_refused_ || (overdue > Duration{} && !options_.keeps_dialling)))
-      return;
-    const bool keeps_results =
-        workspace_ && !workspace_->is_shared() && has_checkpoint(workspace_->path());
-    if (is_leaving_ && keeps_results && now_ - detached_at_ < kLastUploadWait) return;
-    std::string advice;
-    if (options_.scheduler_job && workspace_) {
-      advice = "; to continue the run, start all tasks again with --resume auto";
-    } else if (keeps_results) {
-      advice = "; join again from this folder to upload the checkpoint in " + workspace_->path();
-    }
-    dismissal_ = {is_leaving_ ? kStoppedEarlyStatus : kRetryStatus,
-                  (uplink_.is_open() ? "this machine has left the job" : problem) + advice};
+    report_outage(outage_text());
+  }
+
+  bool keeps_checkpoint() const {
+    return workspace_ && !workspace_->is_shared() && has_checkpoint(workspace_->path());
+  }
+
+  std::string reason_to_exit() const {
+    const std::string reason = uplink_.is_open() ? "this machine has left the job" : outage_text();
+    if (options_.scheduler_job && workspace_)
+      return reason + "; to continue the run, start all tasks again with --resume auto";
+    if (!keeps_checkpoint()) return reason;
+    return reason + "; join again from this folder to upload the checkpoint in " +
+           workspace_->path();
   }
 
   // ---- The nodes
 
-  bool is_idle() const {
-    const auto is_running = [](const auto& entry) { return entry.second.state.running; };
-    return abandoned_.empty() && std::ranges::none_of(children_, is_running);
+  std::vector<ProcessState> states() const {
+    return children_ | std::views::values | std::views::transform(&Child::state) |
+           std::ranges::to<std::vector>();
   }
-
-  void for_each_process(const std::function<void(NodeProcess&)>& action) {
-    for (auto* children : {&children_, &abandoned_}) {
-      for (auto& [instance, child] : *children) {
-        if (child.process) action(*child.process);
-      }
-    }
-  }
-
-  static void ask_to_leave(NodeProcess& process, NodeProcess::Request request) {
-    process.request(request);
-    const NodeReport report = process.state().report;
-    if (!report.joined || report.awaits_code) process.kill();
-  }
+  bool is_idle() const { return std::ranges::none_of(states(), &ProcessState::running); }
 
   void leave() {
     print_to_own_log("leaving the job; send a second signal to stop immediately");
-    is_leaving_ = true;
-    for_each_process(std::bind_back(ask_to_leave, NodeProcess::Request::leave_now));
+    policy_.leave();
   }
 
-  void abandon_nodes() {
-    std::erase_if(children_, [](const auto& entry) { return !entry.second.state.running; });
-    if (children_.empty()) return;
-    for (auto& [instance, child] : children_)
-      ask_to_leave(*child.process, NodeProcess::Request::launcher_lost);
-    abandoned_.merge(children_);
-    abandoned_at_ = now_;
+  void consult_policy() {
+    const auto actions = policy_.update(states(), policy_.is_leaving() && keeps_checkpoint(), now_);
+    for (const uint64_t instance : actions.forget) children_.erase(instance);
+    if (actions.orders) obey(*actions.orders);
+    for (const Orders::Process& news : actions.processes) obey(news);
+    if (workspace_ && !policy_.may_await_uploads()) workspace_->release_askers();
+    if (actions.exit_code) dismissal_ = {*actions.exit_code, reason_to_exit()};
   }
 
-  // Abandoned nodes must not see another attempt's membership, so this waits until they have ended.
   void obey(const Orders& orders) {
     gateway_.set_peers(orders.peers);
     leads_ = orders.leader == id_;
-    std::erase_if(children_, [&](const auto& entry) {
-      return std::ranges::count(orders.processes, entry.first, &Orders::Process::instance) == 0;
-    });
     if (std::exchange(attempt_, orders.attempt) != orders.attempt || !store_)
       store_.emplace(store_socket_);
     store_->publish(orders.membership);
     pass_on(orders.refusals);
-    for (const Orders::Process& process : orders.processes) obey(process);
   }
 
   void pass_on(const std::vector<Orders::Refusal>& refusals) try {
@@ -521,21 +498,13 @@ class Agent {
     warn(std::string(error.what()) + "; the run's summary may not name the refused machines");
   }
 
-  void obey(const Orders::Process& orders) {
-    if (!children_.contains(orders.instance)) {
-      if (orders.startup.empty() || is_leaving_) return;
-      start(children_[orders.instance], orders);
-      if (const auto& state = children_[orders.instance].state; state.running)
-        print_to_own_log(fmt::format("started node {}", state.node));
-    }
-    Child& child = children_.at(orders.instance);
-    const Orders::Process before = std::exchange(child.obeyed, orders);
+  void obey(const Orders::Process& news) {
+    Child& child = children_[news.instance];
+    if (!news.startup.empty()) start(child, news);
     if (!child.process) return;
-    if (orders.request != 0 && orders.request != before.request)
-      child.process->request(static_cast<NodeProcess::Request>(orders.request));
-    if (orders.signal != 0 && before.signal == 0) child.process->interrupt(orders.signal);
-    if (orders.signal != 0) workspace_->release_askers();  // the launcher waits for the files
-    if (orders.kill) child.process->kill();
+    if (news.request != 0) child.process->request(static_cast<NodeProcess::Request>(news.request));
+    if (news.signal != 0) child.process->interrupt(news.signal);
+    if (news.kill) child.process->kill();
   }
 
   std::string copy_of_resumed() const { return workspace_->path() + "/" + kResumedCheckpoint; }
@@ -603,8 +572,10 @@ class Agent {
 
   void start(Child& child, const Orders::Process& orders) try {
     StartupMessage startup = permitted(orders.startup);
+    startup.place.instance = orders.instance;
     adapt_to_this_machine(startup);
     child.state = child.process.emplace(startup, command_for(startup, orders.slot)).state();
+    print_to_own_log(fmt::format("started node {}", child.state.node));
   } catch (const Error& error) {
     child.state = {.instance = orders.instance, .report = {.outcome = node_outcome(error)}};
   }
@@ -621,9 +592,9 @@ class Agent {
         print_to_own_log(safe_for_terminal(standby));
       if (child.state.running) continue;
       has_ended = true;
-      workspace_->on_process_end(leads_ && child.state.is_graceful());
+      workspace_->on_process_end(leads_ && child.state.is_graceful() &&
+                                 !policy_.is_abandoned(instance));
     }
-    serve_abandoned_nodes();
     if (output_) pass_on_output(has_ended);
     if (store_) {
       store_->set_restored_routes(gateway_.restored_routes());
@@ -635,29 +606,17 @@ class Agent {
     requests_.remove_if([this](Request& request) { return read_request(request); });
   }
 
-  void serve_abandoned_nodes() {
-    if (abandoned_.empty()) return;
-    workspace_->release_askers();
-    for (auto& [instance, child] : abandoned_) child.process->update();
-    const bool is_overdue = now_ - abandoned_at_ > ClusterOptions().patience;
-    const auto is_done = [&](const auto& entry) {
-      const ProcessState state = entry.second.process->state();
-      return !state.running || state.suspended || is_overdue;
-    };
-    if (std::erase_if(abandoned_, is_done) > 0) workspace_->on_process_end(false);
-  }
-
   // The last words of a process must precede the news of its end.
   void pass_on_output(bool has_ended) {
     Printed printed = output_->take(
         {{copy_of_resumed(), resumed_from_}, {workspace_->path(), launchers_folder_}});
-    if (!shares_log() || !is_attached_) {
+    if (!shares_log() || !policy_.is_attached()) {
       // The nodes may quote their peers.
       write_all(STDOUT_FILENO, safe_for_terminal(printed.output));
       write_all(STDERR_FILENO, safe_for_terminal(printed.errors));
     }
     unsent_.push(std::move(printed));
-    while (is_attached_ && !unsent_.empty() && (has_ended || !uplink_.is_congested()))
+    while (policy_.is_attached() && !unsent_.empty() && (has_ended || !uplink_.is_congested()))
       send(unsent_.pop());
   }
 
@@ -694,10 +653,9 @@ class Agent {
   InterceptedSignals signals_;
   Instant now_ = steady_now();
 
-  bool is_attached_ = false;  // the open channel has begun with a Welcome to this run
-  Instant detached_at_ = now_;
-  Welcome welcome_{.patience = options_.patience};  // of the named launcher
-  std::optional<Orders> orders_;                    // until they are obeyed
+  // It is attached once the open channel has begun with a Welcome to this run.
+  AgentPolicy policy_{options_.keeps_dialling, options_.patience, now_};
+  Welcome welcome_;  // of the named launcher
   std::string last_status_, last_error_, last_standby_, refused_mark_;
   // The public keys of the named launcher, of the latest one, and of those that it has replaced.
   std::string named_key_, attached_key_;
@@ -707,7 +665,7 @@ class Agent {
   std::vector<Orders::Refusal> refusals_;  // as in their file
   uint64_t attempt_ = 0;
   Instant next_warning_;
-  bool leads_ = false, is_leaving_ = false, is_refused_ = false, has_offered_to_launch_ = false;
+  bool leads_ = false, has_offered_to_launch_ = false;
   bool has_warned_of_threads_ = false;
   std::optional<Dismissal> dismissal_;
 
@@ -726,8 +684,7 @@ class Agent {
   std::optional<bool> has_neighbours_;  // as at its first start, because a node keeps its GPUs
   const Gpus gpus_{options_.gpus_per_node};
   UnsentPrints unsent_;
-  std::map<uint64_t, Child> children_, abandoned_;  // by instance
-  Instant abandoned_at_;
+  std::map<uint64_t, Child> children_;  // by instance
 };
 
 }  // namespace

@@ -1,9 +1,8 @@
 // The *agent* of a machine: it runs the processes that the launcher orders, and is their membership
 // store, their gateway and their uploader. It is single-threaded.
 //
-// Without the launcher the nodes continue as far as they can. After cluster.patience_s the agent
-// *abandons* them: they are told to save and stop, and no launcher hears of them again. A signal
-// makes the machine leave the job, and a second one kills its nodes.
+// Without the launcher the nodes continue as far as they can (agent_policy.h). A signal makes the
+// machine leave the job, and a second one kills its nodes.
 #pragma once
 
 #include <string>
