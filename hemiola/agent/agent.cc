@@ -476,6 +476,7 @@ class Agent {
   void consult_policy() {
     const auto actions = policy_.update(states(), policy_.is_leaving() && keeps_checkpoint(), now_);
     for (const uint64_t instance : actions.forget) children_.erase(instance);
+    if (policy_.has_abandoned()) store_.reset();
     if (actions.orders) obey(*actions.orders);
     for (const Orders::Process& news : actions.processes) obey(news);
     if (workspace_ && !policy_.may_await_uploads()) workspace_->release_askers();

@@ -50,7 +50,7 @@ AgentPolicy::Actions AgentPolicy::update(const std::vector<ProcessState>& proces
         (!p.running || p.suspended || now - abandoned_.at(p.instance) > ClusterOptions().patience);
     if (is_done || is_refused_) forget(p.instance, actions);
   }
-  if (orders_ && abandoned_.empty() && !is_refused_) obey(processes, actions);
+  if (orders_ && abandoned_.empty() && !is_refused_) obey(processes, now, actions);
   std::erase_if(actions.processes, [&](auto& p) { return !obeyed_.contains(p.instance); });
 
   const bool has_no_task = is_leaving_ || is_refused_ || (is_overdue && !keeps_dialling_);
@@ -71,11 +71,21 @@ void AgentPolicy::forget(uint64_t instance, Actions& actions) {
   abandoned_.erase(instance);
 }
 
-void AgentPolicy::obey(const std::vector<ProcessState>& processes, Actions& actions) {
+void AgentPolicy::obey(const std::vector<ProcessState>& processes, Instant now, Actions& actions) {
+  const Membership& stored = orders_->membership;
+  const bool is_current = orders_->attempt == attempt_ && stored.generation >= generation_;
   for (const ProcessState& p : processes) {
-    if (!std::ranges::contains(orders_->processes, p.instance, &Orders::Process::instance))
+    if (std::ranges::contains(orders_->processes, p.instance, &Orders::Process::instance)) continue;
+    const bool was_removed = is_current && !stored.has(NodeId{p.node}, p.instance);
+    if (p.running && p.report.advanced && !was_removed && obeyed_.contains(p.instance)) {
+      abandon(p, now, actions);
+    } else {
       forget(p.instance, actions);
+    }
   }
+  if (!abandoned_.empty()) return;
+  attempt_ = orders_->attempt;
+  generation_ = stored.generation;
   for (Orders::Process news : orders_->processes) {
     const bool is_known = obeyed_.contains(news.instance);
     if (!is_known && (news.startup.empty() || is_leaving_)) continue;

@@ -4,6 +4,8 @@
 //    orders no longer list.
 //  - It never ends the job. After `patience` without a launcher it *abandons* its processes: they
 //    are told so, which makes them save unless others go on, and no launcher hears of them again.
+//  - It also abandons a process that has trained and is no longer listed, unless the job has gone
+//    on without it. The launcher has then given it up, or has never heard of it.
 //  - Abandoned processes must not see another attempt's membership, so orders wait for their end.
 #pragma once
 
@@ -53,13 +55,15 @@ class AgentPolicy {
  private:
   void abandon(const ProcessState& process, Instant now, Actions& actions);
   void forget(uint64_t instance, Actions& actions);
-  void obey(const std::vector<ProcessState>& processes, Actions& actions);
+  void obey(const std::vector<ProcessState>& processes, Instant now, Actions& actions);
 
   const bool keeps_dialling_;
   Duration patience_;
   Instant last_contact_;
   bool is_attached_ = false, is_leaving_ = false, has_asked_to_leave_ = false, is_refused_ = false;
-  std::optional<Orders> orders_;                // until they are obeyed
+  std::optional<Orders> orders_;  // until they are obeyed
+  uint64_t attempt_ = 0;          // of the last ones that were
+  Generation generation_;
   std::map<uint64_t, Orders::Process> obeyed_;  // by instance
   std::map<uint64_t, Instant> abandoned_;       // likewise, with the time
 };

@@ -1,6 +1,7 @@
 #include "hemiola/launcher/job.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <signal.h>
 
 #include <algorithm>
@@ -19,7 +20,9 @@ Job::Job(const EngineConfig& config, const LaunchOptions& options, const JobInpu
       now_(now),
       flags_(std::move(start.flags)),
       unseen_checkpoints_(start.next_checkpoint),
-      roster_(start.inherited, config.cluster.silence_limit, now) {}
+      roster_(start.inherited, config.cluster.silence_limit, now) {
+  if (!has_predecessor_) works_since_ = now;
+}
 
 void Job::on_signal(int signal, Instant now) {
   has_signal_ = true;
@@ -44,10 +47,10 @@ Job::Effects Job::update(Instant now) {
 
 void Job::carry_out(const Decision& decision) {
   using enum Decision::What;
-  if (decision.what == wait) return;
-  const bool is_repeated = decision.what == wait_for_machines && decision.reasons == last_reasons_;
+  const Decision last = std::exchange(last_, decision);
+  const bool is_repeated = decision.what == last.what &&
+                           (decision.what == wait_for_work || decision.reasons == last.reasons);
   if (!is_repeated) effects_.notices.append_range(decision.reasons);
-  if (!decision.reasons.empty()) last_reasons_ = decision.reasons;
   if (decision.newer_checkpoint) {
     flags_.resume = decision.newer_checkpoint;
     flags_.resumes_own_checkpoint = has_had_attempt_;
@@ -55,19 +58,21 @@ void Job::carry_out(const Decision& decision) {
   }
   if (decision.what == wait_for_machines) {
     lacks_machines_since_ = lacks_machines_since_.value_or(now_);
+  } else if (decision.what == give_up_work) {
+    for (const MachineId machine : decision.machines) roster_.remove(machine);
   } else if (decision.what == try_again) {
     if (roster_.membership().nodes() > 0) paused_since_ = now_;
     if (!decision.was_false_start)
       attempts_without_checkpoint_ =
           decision.newer_checkpoint ? 0 : attempts_without_checkpoint_ + 1;
-    for (const MachineId machine : decision.unready) roster_.defer(machine);
-    if (decision.unready.empty() && is_open_to_machines()) roster_.refuse_broken_machines();
+    for (const MachineId machine : decision.machines) roster_.defer(machine);
+    if (decision.machines.empty() && is_open_to_machines()) roster_.refuse_broken_machines();
     attempt_.reset();
   } else if (decision.what == exit) {
     effects_.events.append_range(decision.failures);
     effects_.exit_code = decision.exit_code;
     if (attempt_ && attempt_->has_notable_end) effects_.exit_table = exit_table(attempt_->ends);
-  } else {
+  } else if (decision.what == begin || decision.what == take_over) {
     begin_attempt(decision.what == take_over);
   }
 }
@@ -87,6 +92,7 @@ void Job::begin_attempt(bool takes_over) {
     roster_.begin(inputs_.new_attempt_id(), std::move(common), max_nodes,
                   config_.cluster.min_nodes);
     effects_.has_begun_attempt = true;
+    works_since_ = now_;
   }
   const uint32_t nodes = roster_.common_startup().nodes;
   attempt_.emplace(JobPolicy({.nodes = nodes,
@@ -99,8 +105,13 @@ void Job::begin_attempt(bool takes_over) {
                              history_),
                    now_);
   for (const ProcessState& p : roster_.processes()) {
-    attempt_->processes.insert(p.node);
     ++starts_[p.node];
+    // The previous launcher may have begun to stop the job.
+    if (!p.running && p.ending() == Ending::left) {
+      roster_.vacate(p.node);
+    } else {
+      attempt_->processes.insert(p.node);
+    }
   }
   for (uint32_t node = 0; node < nodes && !takes_over; ++node) start_node(node, false);
 }
@@ -159,6 +170,15 @@ void Job::record_end(const ProcessState& p) {
 
 ControlResponse Job::resize(const ControlRequest& request, Instant now) {
   now_ = now;
+  // The user knows that these are gone.
+  const std::vector<MachineId> unheard = roster_.unheard_work().machines;
+  const auto is_unheard = [&](const std::string& name) {
+    return std::ranges::contains(unheard, roster_.machine_labelled(name));
+  };
+  if (!request.machines.empty() && std::ranges::all_of(request.machines, is_unheard)) {
+    for (const std::string& name : request.machines) roster_.remove(roster_.machine_labelled(name));
+    return {true, fmt::format("gave up {}\n", fmt::join(request.machines, ", "))};
+  }
   if (!attempt_) return {false, "the job has no running nodes\n"};
   if (attempt_->policy.is_ending()) return {false, "the job is ending\n"};
   if (!config_.survives()) {

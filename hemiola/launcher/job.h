@@ -2,6 +2,10 @@
 //
 // The roster knows the machines, and a JobPolicy looks after the processes of one attempt. Whether
 // the job waits, begins again or ends is decided only by decide(), in job_decision.cc.
+//
+// A lost channel discards no state. Dead and unreachable machines look alike, so a job that could
+// begin again without them first waits for as long as their work has taken. It thus loses at most
+// twice as much time as if it had known which they are.
 #pragma once
 
 #include "hemiola/launcher/exit_table.h"
@@ -23,7 +27,9 @@ class JobInputs {
 
   // The run's newest intact checkpoint, if it has at least this number.
   virtual ResumeFlags checkpoint_since(uint32_t number) const = 0;
-  virtual bool lacks_checkpoint() const = 0;  // see Results
+  // As in Results.
+  virtual bool lacks_checkpoint() const = 0;
+  virtual std::optional<double> age_of_checkpoint() const = 0;
   // Why a result is not where the user expects it, although it has arrived; or else "".
   virtual std::string misplaced_result(bool is_complete) const = 0;
 
@@ -47,12 +53,21 @@ class Job {
   };
 
   struct Decision {
-    enum class What : uint8_t { wait, wait_for_machines, take_over, begin, try_again, exit };
+    enum class What : uint8_t {
+      wait,
+      wait_for_machines,
+      wait_for_work,
+      give_up_work,
+      take_over,
+      begin,
+      try_again,
+      exit
+    };
     What what = What::wait;
     std::vector<std::string> reasons = {};  // for the user
     ResumeFlags newer_checkpoint = {};
-    std::vector<MachineId> unready = {};  // the next attempt begins without them
-    bool was_false_start = false;         // a machine kept the attempt from beginning
+    std::vector<MachineId> machines = {};  // to give up, or without which to try again
+    bool was_false_start = false;          // a machine kept the attempt from beginning
     int exit_code = kDoneStatus;
     std::vector<RunFailed> failures = {};
   };
@@ -106,6 +121,7 @@ class Job {
   Decision decide() const;
   Decision after_attempt() const;
   Decision before_attempt() const;
+  std::optional<Decision> about_unheard_work() const;
   JobPolicy::Result result_of_attempt() const;
   uint32_t needed_nodes() const;
   size_t tasks() const {  // that a scheduler has started
@@ -139,7 +155,8 @@ class Job {
   bool has_had_attempt_ = false, has_signal_ = false, has_second_signal_ = false;
   std::optional<Instant> lacks_machines_since_;
   std::optional<Instant> paused_since_;  // the end of the last attempt that had begun
-  std::vector<std::string> last_reasons_;
+  std::optional<Instant> works_since_;  // the last attempt; unknown if an earlier launcher began it
+  Decision last_;
 };
 
 }  // namespace hemiola::fleet

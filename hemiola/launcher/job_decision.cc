@@ -2,7 +2,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <cmath>
+
+#include "hemiola/control/user_command.h"
 #include "hemiola/launcher/job.h"
+#include "hemiola/unstable/core/text/human.h"
 
 namespace hemiola::fleet {
 namespace {
@@ -37,7 +41,41 @@ Job::Decision Job::decide() const {
         unavailable("the job cannot be saved without the machines that do not answer"));
   if (!attempt_) return has_signal_ ? exit_with({kStoppedEarlyStatus}) : before_attempt();
   const bool is_over = attempt_->has_ended() && (has_second_signal_ || !roster_.is_collecting());
-  return is_over ? after_attempt() : Decision{};
+  if (is_over) return after_attempt();
+  return has_signal_ ? Decision{} : about_unheard_work().value_or(Decision{});
+}
+
+std::optional<Job::Decision> Job::about_unheard_work() const {
+  const auto [machines, last_heard, silence] = roster_.unheard_work();
+  if (machines.empty()) return std::nullopt;
+  const ClusterOptions& cluster = config_.cluster;
+  const Duration away = now_ - last_heard;
+  Duration work = cluster.patience;
+  if (works_since_) work = std::min(work, last_heard - *works_since_);
+  if (const auto age = inputs_.age_of_checkpoint()) work = std::min(work, seconds(*age) - away);
+  // If all of a scheduler's tasks or all hosts are here, no other can return.
+  const bool can_return = is_open_to_machines() ||
+                          roster_.machines() < (options_.task ? tasks() : options_.hosts.size());
+  const bool could_begin = roster_.slots() >= needed_nodes();
+  const Duration limit = std::max(cluster.silence_limit, !can_return   ? Duration{}
+                                                         : could_begin ? work
+                                                                       : cluster.patience);
+  std::vector<std::string> names;
+  for (const MachineId machine : machines) names.push_back(roster_.label_of(machine));
+  if (silence >= cluster.silence_limit && away >= limit) {
+    return Decision{What::give_up_work,
+                    {fmt::format("giving up {}: no answer for {}", fmt::join(names, ", "),
+                                 human_seconds(std::round(away.seconds())))},
+                    {},
+                    machines};
+  }
+  if (!could_begin || silence < Roster::kRecovery) return Decision{};
+  return Decision{
+      What::wait_for_work,
+      {fmt::format("{} may still be training, so the job waits up to {} for an answer before it "
+                   "goes back to what it has saved; to go on at once, run\n  hemiola leave {} {}",
+                   fmt::join(names, ", "), human_seconds(std::round(limit.seconds())),
+                   shell_words({flags_.run_folder}), fmt::join(names, " "))}};
 }
 
 // The processes have succeeded only if their results are here.
@@ -47,6 +85,8 @@ JobPolicy::Result Job::result_of_attempt() const {
   const bool is_complete = result.exit_code == kDoneStatus && roster_.has_results();
   if (const std::string problem = inputs_.misplaced_result(is_complete); !problem.empty())
     return {kFailedStatus, {{ErrorCode::invalid_input, problem}}};
+  if (result.exit_code == kStoppedEarlyStatus && !has_signal_ && roster_.has_unseen_end())
+    return unavailable("the nodes have stopped, because they had lost the launcher");
   if (!roster_.has_results())
     return unavailable("the last results of the leader's machine have not arrived");
   return inputs_.lacks_checkpoint() ? unavailable("the last checkpoint has not arrived") : result;
@@ -60,12 +100,12 @@ Job::Decision Job::after_attempt() const {
                  .was_false_start = config_.survives() && roster_.has_lost_founder()};
   if (config_.survives() && !has_succeeded(result) && !again.was_false_start &&
       roster_.slots() >= config_.cluster.min_nodes)
-    again.unready = roster_.unready_machines();
+    again.machines = roster_.unready_machines();
   const Flags& flags = roster_.common_startup().flags;
   const bool differs = flags.resumes_own_checkpoint && has_failure(result, ErrorCode::differs);
   const bool relies_on_others = is_open_to_machines() && options_.own_nodes == 0u;
   const bool has_other_machine = config_.survives() && (roster_.slots() > 0 || relies_on_others);
-  if (differs && !has_other_machine && again.unready.empty()) {
+  if (differs && !has_other_machine && again.machines.empty()) {
     result.failures.back().text += fmt::format(
         "\n  the job stops at its checkpoint {}; pass --resume to continue from there, either as "
         "before or with the change",
@@ -79,14 +119,14 @@ Job::Decision Job::after_attempt() const {
                 (roster_.has_lost_member() || roster_.has_lost_founder());
   const bool new_machines_would_help =
       is_open_to_machines() && (has_lost_machines || differs || roster_.has_broken_machines());
-  if (new_machines_would_help || !again.unready.empty()) result.outlook = Outlook::good;
+  if (new_machines_would_help || !again.machines.empty()) result.outlook = Outlook::good;
   if (result.outlook == Outlook::none) return exit_with(result);
   again.newer_checkpoint = inputs_.checkpoint_since(unseen_checkpoints_);
   const bool has_checkpoint = again.newer_checkpoint || flags_.resume.number > 0;
   if (result.outlook == Outlook::needs_checkpoint && !has_checkpoint) return exit_with(result);
 
   for (const RunFailed& failure : result.failures) again.reasons.push_back(failure.text);
-  if ((again.was_false_start |= !again.unready.empty())) {
+  if ((again.was_false_start |= !again.machines.empty())) {
     again.reasons.emplace_back(
         "the job had not begun, and starts again with the machines that are ready");
     return again;
@@ -147,6 +187,7 @@ Job::Decision Job::before_attempt() const {
     return {What::wait_for_machines,
             {fmt::format("waiting for machines: {} of {} nodes", roster_.slots(), needed_nodes())}};
   }
+  if (auto decision = about_unheard_work()) return *decision;
   if (!roster_.is_settled()) return {};
   begin.newer_checkpoint = inputs_.checkpoint_since(unseen_checkpoints_);  // a machine's, perhaps
   const ResumeFlags& resume = begin.newer_checkpoint ? begin.newer_checkpoint : flags_.resume;

@@ -25,6 +25,10 @@ const ProcessState* process_in(const Status& status, uint64_t instance) {
   return found == status.processes.end() ? nullptr : &*found;
 }
 
+bool is_busy(const Status& status) {
+  return status.is_uploading || std::ranges::any_of(status.processes, &ProcessState::running);
+}
+
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
 void end_unseen(ProcessState& state) {
@@ -39,6 +43,7 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
     : silence_limit_(silence_limit),
       now_(now),
       hears_since_(now),
+      hears_until_(now),
       attempt_(saved.id),
       max_nodes_(saved.max_nodes),
       membership_(saved.membership),
@@ -60,8 +65,10 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                              .precedes_job = p.precedes_job,
                              .running = true};
     processes_[p.node] = {p.machine, state, {p.instance}};
+    machines_[p.machine].has_member |= membership_.has(NodeId{p.node}, p.instance);
     if (retired_.contains(places_[p.node])) request(p.node, NodeProcess::Request::leave);
   }
+  for (auto& [id, machine] : machines_) give_label(machine);  // its successor may have taken it
   set_leader(membership_.nodes() > 0  ? membership_.members[0].instance
              : processes_.contains(0) ? processes_.at(0).state.instance
                                       : 0);
@@ -71,6 +78,7 @@ SavedAttempt Roster::to_save() const {
   SavedAttempt saved{attempt_, encode_as_text(common_), max_nodes_, membership_};
   saved.retired.assign(retired_.begin(), retired_.end());
   for (const auto& [node, p] : processes_) {
+    if (!has(p.machine)) continue;
     const uint32_t local_rank = places_.contains(node) ? places_.at(node).local_rank : 0;
     saved.processes.push_back({p.machine, p.state.host, node, local_rank, p.state.instance,
                                p.state.joins_later, p.state.precedes_job, label_of(p.machine)});
@@ -197,16 +205,55 @@ bool Roster::runs_member(MachineId machine) const {
   });
 }
 
-bool Roster::runs_process(MachineId machine) const {
-  return std::ranges::any_of(processes_, [&](const auto& entry) {
-    return entry.second.machine == machine && entry.second.state.running;
-  });
+// A process of an earlier launcher may have it, until its agent says otherwise.
+bool Roster::has_model(const Process& p) const {
+  return p.state.running && membership_.has(NodeId{p.state.node}, p.state.instance) &&
+         (p.state.report.advanced || p.state.pid == 0);
+}
+
+bool Roster::keeps_model(const Membership& next) const {
+  auto holders = processes_ | std::views::values |
+                 std::views::filter([this](const Process& p) { return has_model(p); });
+  return holders.empty() || std::ranges::any_of(holders, [&](const Process& p) {
+           return next.has(NodeId{p.state.node}, p.state.instance);
+         });
+}
+
+bool Roster::hears_model() const {
+  Membership heard;
+  for (const auto& [node, p] : processes_) {
+    if (p.state.running && is_member(p) && is_heard(machines_.at(p.machine)))
+      heard.members.push_back({.node = NodeId{node}, .instance = p.state.instance});
+  }
+  return heard.nodes() > 0 && keeps_model(heard);
+}
+
+// A member that was ordered to end while its machine was silent may have saved.
+bool Roster::may_have_work(const Machine& machine) const {
+  return machine.has_member && (runs_member(machine.status.machine) || is_busy(machine.status));
+}
+
+Duration Roster::silence_of(const Machine& machine) const {
+  return hears_until_ - std::max(machine.last_heard, hears_since_);
+}
+
+Roster::UnheardWork Roster::unheard_work() const {
+  UnheardWork unheard;
+  if (hears_model()) return unheard;
+  for (const auto& [id, machine] : machines_) {
+    if (is_heard(machine) || !may_have_work(machine)) continue;
+    unheard.machines.push_back(id);
+    if (machine.last_heard < unheard.last_heard) continue;
+    unheard.last_heard = machine.last_heard;
+    unheard.silence = silence_of(machine);
+  }
+  return unheard;
 }
 
 bool Roster::was_evicted(const Machine& machine) const {
   const Status& status = machine.status;
   const auto has_trained = [](const ProcessState& p) { return p.running && p.report.advanced; };
-  return std::ranges::any_of(status.processes, has_trained) && !runs_member(status.machine) &&
+  return std::ranges::any_of(status.processes, has_trained) && !machine.has_member &&
          !status.is_uploading;
 }
 
@@ -258,6 +305,7 @@ void Roster::on_heard(MachineId machine, Instant now) {
   const bool was_deaf = std::ranges::all_of(
       machines_, [&](const auto& entry) { return now - entry.second.last_heard > kOutage; });
   if (was_deaf) hears_since_ = now;
+  hears_until_ = now;
   const Instant before = std::exchange(machines_.at(machine).last_heard, now);
   if (now - before > kOutage) on_outage_end(machine, now);
 }
@@ -283,7 +331,9 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
     const NodeId node{state.node};
     if (state.ending() != Ending::none || !membership_.has(node, state.instance) || next.has(node))
       return false;
-    return is_recovering || (machines_.at(machine).peer.channel == 0 && !has_waited_);
+    const Machine& host = machines_.at(machine);
+    return is_recovering || (host.peer.channel == 0 && !has_waited()) ||
+           (now - host.last_heard >= kOutage && !keeps_model(next));
   });
   if (is_premature) return;
   if (evicts_majority(next, now)) {
@@ -291,7 +341,9 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
     if (now - *minority_since_ < silence_limit_) return;
   }
   minority_since_.reset();
+  has_unseen_end_ = false;
   membership_ = next;
+  for (auto& [id, machine] : machines_) machine.has_member = runs_member(id);
   if (next.members[0].instance != leading_instance_) set_leader(next.members[0].instance);
 }
 
@@ -306,7 +358,7 @@ bool Roster::evicts_majority(const Membership& next, Instant now) const {
       evicted += now < awaits_returns_until_ || now - machines_.at(p.machine).last_heard < kOutage;
     }
   }
-  return evicted > staying;
+  return evicted > (keeps_model(next) ? staying : 0);
 }
 
 void Roster::set_leader(uint64_t instance) {
@@ -371,30 +423,28 @@ void Roster::refuse(MachineId machine, const std::string& problem, const std::st
 void Roster::update(Instant now) {
   now_ = now;
   if (has_failed_to_stop()) return;
-  Instant last_heard = hears_since_;
-  bool hears_member = false;
+  const bool hears_member = hears_model();
   std::set<MachineId> succeeded;
   for (auto& [id, machine] : machines_) {
     if (!is_heard(machine)) continue;
     const Status& status = machine.status;
-    last_heard = std::max(last_heard, machine.last_heard);
-    hears_member = hears_member || runs_member(id);
     succeeded.insert(status.predecessor);
     if (!machine.is_admitted) admit_if_tested(machine);
-    if (status.is_leaving && !is_stopping_ && !status.is_uploading && !runs_process(id))
+    if (status.is_leaving && !is_stopping_ && !is_busy(status))
       dismissals_[id] = {kStoppedEarlyStatus, "this machine has left the job"};
   }
   std::vector<MachineId> gone;
   for (const auto& [id, machine] : machines_) {
-    const Duration silence = last_heard - std::max(machine.last_heard, hears_since_);
+    const Duration silence = silence_of(machine);
     // A predecessor that still answers has only had its disk cloned.
     const bool has_ended =
         silence > kOutage && (succeeded.contains(id) || (hears_member && was_evicted(machine)));
-    const bool is_given_up = silence >= silence_limit_ && !(hears_member && runs_member(id));
+    // One that has announced that it leaves is not expected back.
+    const bool is_awaited = may_have_work(machine) && (hears_member || !machine.status.is_leaving);
+    const bool is_given_up = silence >= silence_limit_ && !is_awaited;
     if (has_ended || is_given_up || dismissals_.contains(id)) gone.push_back(id);
   }
   for (const MachineId id : gone) remove(id);
-  has_waited_ = last_heard - hears_since_ >= silence_limit_;
 
   for (auto& [node, p] : processes_) {
     if (p.state.running && p.state.report.awaits_code) {
@@ -534,10 +584,10 @@ std::vector<const Roster::Machine*> Roster::usable_machines() const {
 bool Roster::is_settled() const {
   return std::ranges::all_of(machines_, [&](const auto& entry) {
     const Machine& machine = entry.second;
-    if (machine.peer.channel == 0) return has_waited_ || !runs_member(entry.first);
+    if (machine.peer.channel == 0) return has_waited() || !runs_member(entry.first);
     if (can_take_over() || !is_heard(machine)) return true;
-    return machine.is_admitted && !machine.status.is_uploading &&
-           now_ - machine.last_heard < kOutage;
+    // A process that still runs there is about to be killed, or to save.
+    return machine.is_admitted && !is_busy(machine.status) && now_ - machine.last_heard < kOutage;
   });
 }
 
@@ -561,7 +611,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   attempt_ = attempt;
   max_nodes_ = max_nodes;
   has_run_before_ = has_run_before_ || membership_.nodes() > 0;
-  has_ended_gracefully_ = is_stopping_ = holds_begin_ = false;
+  has_ended_gracefully_ = has_unseen_end_ = is_stopping_ = holds_begin_ = false;
   failed_starts_.clear();
   unready_node_0_ = 0;
   good_starts_.clear();
@@ -569,6 +619,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   has_founder_ = true;
   membership_ = {};
   minority_since_.reset();
+  for (auto& [id, machine] : machines_) machine.has_member = false;
   places_.clear();
   processes_.clear();
   removed_nodes_.clear();
@@ -676,6 +727,7 @@ void Roster::forget(uint32_t node) {
   const auto entry = processes_.extract(node);
   if (!entry) return;
   const Process& p = entry.mapped();
+  has_unseen_end_ |= p.state.lost_with_machine && is_member(p);
   if (p.state.is_fault() && places_.contains(node)) exclude_if_told(p);
   if (p.state.report.joined) {
     good_starts_.insert(p.machine);

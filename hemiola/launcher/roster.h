@@ -4,12 +4,14 @@
 //  - A machine gets nodes only when its routes to the others are known.
 //  - Silence counts against a machine only while another one is heard, because otherwise the
 //    launcher may be the one that is cut off.
-//  - A silent machine keeps its members while there is a member that the launcher hears. The nodes
-//    may still reach each other, and remove it if they do not. Its nodes are then free for others.
+//  - A silent machine keeps its members. The nodes may still reach each other, and remove it if
+//  they
+//    do not. Its nodes are then free for others. If no heard member has the model, the Job decides.
 //  - Just after an outage no running process is removed, because its links may have been relayed.
 //  - A minority of the members may remove the others only if the launcher does not hear those
 //    either, or if they have not acted within the silence limit. After an outage it first gives
-//    them time to return too.
+//    them time to return too. Members without the model count as a minority, and must also leave
+//    the silent ones to the Job.
 //  - A slot whose process differs or is convicted is set aside, unless it waits for its code to be
 //    restored. A machine without other slots is then refused, as is a convicted one if the job
 //    runs elsewhere too.
@@ -76,6 +78,14 @@ class Roster {
 
   // ---- Attempts
 
+  // The silent machines that may have newer work than the launcher, unless it hears a member that
+  // has the model.
+  struct UnheardWork {
+    std::vector<MachineId> machines;
+    Instant last_heard;     // any of them
+    Duration silence = {};  // since then, as far as it counts
+  };
+  UnheardWork unheard_work() const;
   // No member is awaited after a restart, and no machine is tested or uploads for the next attempt.
   bool is_settled() const;
   uint32_t slots() const;
@@ -101,6 +111,8 @@ class Roster {
   // At most one per node. One that has ended is listed until forget().
   std::vector<ProcessState> processes() const;
   void forget(uint32_t node);
+  // Likewise, and its place is free for a new node.
+  void vacate(uint32_t node) { processes_.erase(node), places_.erase(node); }
   // The user has taken this node out of the job, so its machine gets no other in its place.
   void retire(uint32_t node);
   // Likewise, because its processes fail.
@@ -127,7 +139,9 @@ class Roster {
   bool hears_most_members() const;
   // Whether the machine of a process in the last membership has left or was given up.
   bool has_lost_member() const;
-  // Likewise for the founder, if the job has not come as far as a membership.
+  // Whether such a process has ended, and its agent has not said how.
+  bool has_unseen_end() const { return has_unseen_end_; }
+  // Whether the founder's machine is gone, and the job has not come as far as a membership.
   bool has_lost_founder() const { return membership_.nodes() == 0 && !has_founder_; }
   // The machines whose program has kept this attempt from beginning, by failing or by not joining
   // in time, provided that another can begin the next.
@@ -147,6 +161,7 @@ class Roster {
     bool is_deferred = false;  // it is added only when the job has begun
     std::string label = {};
     bool is_dismissed = false;  // it has left to wait as a standby, and was no member since
+    bool has_member = false;    // in the last membership, even if that process has ended since
   };
   struct Process {
     MachineId machine = 0;
@@ -157,18 +172,23 @@ class Roster {
 
   void give_label(Machine& machine);
   MachineStatus describe(const Machine& machine) const;
+  bool has_waited() const { return hears_until_ - hears_since_ >= silence_limit_; }
   bool is_heard(const Machine& machine) const;
   bool is_silent(const Machine& machine) const;
   std::vector<const Machine*> usable_machines() const;
   uint32_t nodes_on(MachineId machine) const;
   bool is_member(const Process& process) const;
   bool runs_member(MachineId machine) const;
-  bool runs_process(MachineId machine) const;
+  bool has_model(const Process& process) const;
+  bool hears_model() const;
+  bool may_have_work(const Machine& machine) const;
+  Duration silence_of(const Machine& machine) const;
   bool was_evicted(const Machine& machine) const;
   // Places the free nodes below `end`.
   std::vector<uint32_t> place_nodes(std::vector<const Machine*> machines, uint32_t end);
   bool is_taken(const Slot& slot) const;
   Slot free_slot_on(MachineId machine) const;
+  bool keeps_model(const Membership& next) const;
   bool evicts_majority(const Membership& next, Instant now) const;
   void on_outage_end(MachineId machine, Instant now);
   void take_states(const Status& status);
@@ -189,8 +209,7 @@ class Roster {
 
   const Duration silence_limit_;
   Instant now_;
-  Instant hears_since_;                    // some machine has been heard all the time since
-  bool has_waited_ = false;                // that has been so for the silence limit
+  Instant hears_since_, hears_until_;      // some machine has been heard all the time in between
   Instant recovers_since_, recovered_at_;  // from the latest series of outages
   Instant awaits_returns_until_;  // of the other machines that the same outage may have hit
   std::map<MachineId, Machine> machines_;
@@ -212,7 +231,7 @@ class Roster {
   std::optional<Instant> minority_since_;  // its first proposal under this membership
   bool holds_starts_ = false, holds_begin_ = false, is_stopping_ = false,
        has_ended_gracefully_ = false;
-  bool has_run_before_ = false;
+  bool has_run_before_ = false, has_unseen_end_ = false;
   std::map<MachineId, std::string> failed_starts_;
   std::set<MachineId> good_starts_;
   MachineId unready_node_0_ = 0;  // its machine, if its last process has ended before it was ready

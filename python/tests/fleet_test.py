@@ -554,6 +554,34 @@ def test_all_machines_vanish_and_a_new_one_continues(network, fleet):
     assert int(notes("epochs-c")[0]) > 2
 
 
+@pytest.mark.parametrize("end", ["outage", "loss"])
+def test_a_launcher_with_a_spare_waits_for_members_that_it_does_not_hear(network, fleet, end):
+    a, spare = map(network.public, ["a", "spare"])
+    fleet.listen("--max-nodes=1")
+    agents = [fleet.add(a), fleet.join(spare)]
+    fleet.kill_launcher()  # its successor must assume that there is much to lose
+    a.shell("ip link set own down")
+    fleet.listen("--resume", "--max-nodes=1", "cluster.silence_limit_s=6")
+    log = Path("launcher.log")
+    fleet.wait_until(lambda: "hemiola leave" in log.read_text())
+
+    def seconds_of_silence():
+        status = fleet.home.shell(shlex.join([*COMMAND, "status", "run"]))
+        return int(re.search(r"^a .* silent .* for (\d+) s", status, re.M)[1])
+
+    fleet.wait_until(lambda: seconds_of_silence() > 12)
+    fleet.wait_for_training(a)
+    if end == "outage":
+        a.shell("ip link set own up")
+    else:
+        a.vanish()
+        agents.pop(0)
+        words = shlex.split(re.findall(r"hemiola (leave .*)\n", log.read_text())[0])
+        assert exit_codes(fleet.start(fleet.home, *words)) == [0]
+    fleet.finish(*agents)
+    assert notes("starts") == (["a"] if end == "outage" else ["a", "spare"])
+
+
 @pytest.mark.parametrize("mode, kind", [("tables", "public"), ("exact_steps", "public"),
                                         ("exact_steps", "behind_nat")])
 def test_nodes_save_without_the_launcher_and_upload_when_they_return(network, mode, kind):
