@@ -30,7 +30,9 @@ enum class ClusterSabotage : uint8_t {
   always_admits_again,   // whatever a node has cost
   never_admits_again,    // a node that has once been lost
   begins_only_with_all,  // of the nodes that have been started
-  begins_at_once         // when enough nodes are ready
+  begins_at_once,        // when enough nodes are ready
+  hides_lost_store,      // a node does not tell its workers that it is cut off
+  hides_hung_disk        // or that its disk hangs
 };
 
 struct TimeLimit {

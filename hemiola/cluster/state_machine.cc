@@ -73,6 +73,8 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* lost_store = std::get_if<StoreLost>(&event)) {
     store_.on_unreachable(lost_store->why, level_of_trouble({}, now), now, out);
   } else if (auto* request = std::get_if<LeaveAsked>(&event)) {
+    if (request->has_lost_launcher)
+      store_.on_unreachable("the agent has given up on the launcher", Level::info, now, out);
     on_leave_requested(*request, out);
   } else if (auto* prepared = std::get_if<Prepared>(&event)) {
     on_prepared(*prepared, now, out);
@@ -82,6 +84,8 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
     workers_run_ = false;
     adopt(*std::exchange(next_membership_, std::nullopt), now, out);
   }
+  is_cut_off_from_store_ =
+      store_.unreachable_since() && options_.sabotage != ClusterSabotage::hides_lost_store;
   if (!coordinates() || phase_ == Phase::over) return;
   for (const auto& [from, request] : std::exchange(deferred_requests_, {})) {
     coordinator_->on_message(request, now, out);
@@ -151,6 +155,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   review_links(now, out);
   if (has_lost_launcher_ && tracks_members()) on_leave_requested({.may_wait = true}, out);
   wait_while_blocked(now, out);
+  watch_disk(out);
   leave_if_in_the_way(now, out);
   if (phase_ == Phase::over) return;
   rebalance_if_due(now, out);

@@ -38,6 +38,7 @@
 
 #include "hemiola/cluster/calls.h"
 #include "hemiola/cluster/coordinator.h"
+#include "hemiola/cluster/failures/disk_detector.h"
 #include "hemiola/cluster/failures/failure_detector.h"
 #include "hemiola/cluster/failures/heartbeat_plan.h"
 #include "hemiola/cluster/failures/link_monitor.h"
@@ -70,6 +71,7 @@ struct NodeLink {
   // The node is being sent the model, and has nothing that the others lack.
   std::function<bool()> only_receives = [] { return false; };
   std::function<std::vector<WorkerSample>()> workers = [] { return std::vector<WorkerSample>(); };
+  std::function<uint64_t()> oldest_disk_call = [] { return 0; };  // see DiskCalls
   std::function<void(const JobOver&)> on_end = [](auto&) {};
   std::function<standbys::StateSize()> state_size = [] { return standbys::StateSize(); };
   // On the leader. It is asked again and again while these members want to leave.
@@ -88,6 +90,10 @@ class ClusterStateMachine : public StateMachine {
   // On the leader: whether the job is asked to stop, or a node waits for AdmitNodes. Any thread may
   // read it.
   const std::atomic<bool>& wants_pause() const { return wants_pause_; }
+
+  // Any thread may read these too.
+  const std::atomic<bool>& is_cut_off_from_store() const { return is_cut_off_from_store_; }
+  const std::atomic<bool>& has_hung_disk() const { return has_hung_disk_; }
 
   // The following may be called from the node's event loop, between two events.
 
@@ -261,6 +267,9 @@ class ClusterStateMachine : public StateMachine {
   void send_leave_request(Outbox& out);
   bool is_job_cut_off_from_store() const;
   void end_after_leaving(Outbox& out);
+  void watch_disk(Outbox& out);
+  // Whether this node's disk hangs, and a member on another machine could write in its place.
+  bool can_evade_hung_disk() const;
   void leave_if_in_the_way(Instant now, Outbox& out);
   void end_as_hung(Outbox& out);
   void end_with(JobOver outcome, Outbox& out);
@@ -281,6 +290,7 @@ class ClusterStateMachine : public StateMachine {
   FailureDetector detector_;
   std::map<NodeId, Level> silence_levels_;  // at which the latest silence of a peer was logged
   HangDetector hang_detector_{options_};
+  DiskDetector disk_detector_{options_};
   Accounts accounts_{options_.sabotage};
   HeartbeatPlan heartbeat_plan_;
   LinkMonitor link_monitor_;
@@ -306,7 +316,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
   bool has_lost_launcher_ = false;
-  std::atomic<bool> wants_pause_ = false;
+  std::atomic<bool> wants_pause_ = false, is_cut_off_from_store_ = false, has_hung_disk_ = false;
   NodeLink node_;
   bool was_hung_ = false;  // it has asked to leave for that reason
   Duration stopping_;      // for how long the job has been stopping

@@ -6,6 +6,7 @@
 #include "hemiola/cluster/failures/verdict.h"
 #include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/state_machine.h"
+#include "hemiola/core/exit_status.h"
 
 namespace hemiola {
 
@@ -101,6 +102,22 @@ void ClusterStateMachine::send_leave_request(Outbox& out) {
            encode(AskLeave{leave_request_->whole_job, leave_request_->may_wait}));
 }
 
+void ClusterStateMachine::watch_disk(Outbox& out) {
+  if (!calls_.knows_of_work() || options_.sabotage == ClusterSabotage::hides_hung_disk) return;
+  const bool hangs = disk_detector_.hangs(node_.oldest_disk_call());
+  if (has_hung_disk_.exchange(hangs) || !hangs) return;
+  out.log(Level::warning, "the disk of " + Member{options_.self, options_.address}.description() +
+                              " has not answered for " + text_of(disk_detector_.silence()));
+}
+
+bool ClusterStateMachine::can_evade_hung_disk() const {
+  const auto is_elsewhere = [this](const Member& m) {
+    return m.domain.machine != options_.domain.machine;
+  };
+  return has_hung_disk_ && options_.survives_failures &&
+         std::ranges::any_of(membership_.members, is_elsewhere);
+}
+
 // Called with each heartbeat. A node is in the way if its program hangs, or if a stop would have to
 // wait until it has received the model.
 void ClusterStateMachine::leave_if_in_the_way(Instant now, Outbox& out) {
@@ -127,8 +144,9 @@ void ClusterStateMachine::leave_if_in_the_way(Instant now, Outbox& out) {
       (membership_.nodes() <= options_.min_nodes && !(job & kHasWaitingNode));
   // A node that lacks the model may have no other donor.
   const bool needs_node = !options_.survives_failures || would_be_too_few || (job & kLacksModel);
+  const bool evades_disk = can_evade_hung_disk() && !(job & kLacksModel);
   const auto [action, warning] =
-      hang_detector_.judge(node_.workers(), {job, stopping_, needs_node});
+      hang_detector_.judge(node_.workers(), {job, stopping_, needs_node, evades_disk});
   status_.set_activities(options_.self, hang_detector_.activities() |
                                             (node_.lacks_model() ? kLacksModel : 0) |
                                             (is_awaited ? kHasWaitingNode : 0));
@@ -188,6 +206,8 @@ void ClusterStateMachine::end_with(JobOver outcome, Outbox& out) {
   phase_ = Phase::over;
   node_.on_end(outcome);
   calls_.on_job_over(outcome.ok, out);
+  // The process would wait for its write. After a finished job, the program may have more to do.
+  if (can_evade_hung_disk() && !job_finished(outcome)) abandon_program(outcome);
   out.notify(std::move(outcome));
 }
 

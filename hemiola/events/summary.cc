@@ -11,6 +11,7 @@
 #include <iterator>
 #include <system_error>
 
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 #include "hemiola/unstable/core/text/json.h"
@@ -161,6 +162,7 @@ bool MetricsFile::replaced() const {
 // Writes whole lines in one call, so that a killed process leaves no partial line. If the write
 // fails halfway, for example on a full disk, the file is truncated to its previous size.
 std::string MetricsFile::write() {
+  const DiskCalls::Scope call;
   if (must_truncate_ && ::ftruncate(fd_, 0) != 0) {
     return "cannot write " + path_ + ": " + errno_text(errno);
   }

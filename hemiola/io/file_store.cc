@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola {
@@ -33,6 +34,7 @@ class DiskFile final : public FileStore::File {
 
   int write(std::span<const std::byte> bytes) override {
     while (!bytes.empty()) {
+      const DiskCalls::Scope call;
       const auto rest_of_window = static_cast<size_t>(kWindowBytes - size_ % kWindowBytes);
       const ssize_t n = ::write(fd_, bytes.data(), std::min(bytes.size(), rest_of_window));
       if (n < 0 && errno == EINTR) continue;
@@ -46,6 +48,7 @@ class DiskFile final : public FileStore::File {
   }
 
   int sync() override {
+    const DiskCalls::Scope call;
     if (::fsync(fd_) != 0) return errno;
     const int closed = ::close(std::exchange(fd_, -1));
     return closed != 0 && errno != EINTR ? errno : 0;
@@ -74,6 +77,7 @@ class DiskFile final : public FileStore::File {
 class Disk final : public FileStore {
  public:
   int create(const std::string& path, std::unique_ptr<File>& file) const override {
+    const DiskCalls::Scope call;
     const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
     if (fd < 0) return errno;
     file = std::make_unique<DiskFile>(fd);
@@ -81,29 +85,37 @@ class Disk final : public FileStore {
   }
 
   int rename(const std::string& from, const std::string& to) const override {
+    const DiskCalls::Scope call;
     return ::rename(from.c_str(), to.c_str()) == 0 ? 0 : errno;
   }
 
   int remove(const std::string& path) const override {
+    const DiskCalls::Scope call;
     return std::remove(path.c_str()) == 0 ? 0 : errno;
   }
 
   int make_folder(const std::string& path) const override {
+    const DiskCalls::Scope call;
     return ::mkdir(path.c_str(), 0777) == 0 ? 0 : errno;
   }
 
   // Some folders cannot be opened for reading, and some file systems cannot sync folders. Nothing
   // more can be done in those cases, so they count as success.
   int sync_folder(const std::string& path) const override {
+    const DiskCalls::Scope call;
     const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return errno == EACCES ? 0 : errno;
     const int error = ::fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP ? 0 : errno;
     ::close(fd);
     return error;
   }
+
+  mutable DiskCalls calls;
 };
 
 }  // namespace
+
+DiskCalls& DiskCalls::of_this_process() { return static_cast<const Disk&>(disk()).calls; }
 
 const FileStore& disk() {
   static const Disk instance;
@@ -111,11 +123,13 @@ const FileStore& disk() {
 }
 
 bool is_there(const std::string& path) {
+  const DiskCalls::Scope call;
   std::error_code error;
   return std::filesystem::exists(path, error) && !error;
 }
 
 std::vector<std::string> names_in(const std::string& folder) {
+  const DiskCalls::Scope call;
   std::vector<std::string> names;
   std::error_code error;
   for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end;

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
@@ -33,6 +34,7 @@ std::string folder_of(const std::string& path) {
 
 Publisher::Publisher(std::string path, const FileStore& store)
     : store_(store), path_(std::move(path)) {
+  const DiskCalls::Scope call;
   // The rename would destroy a pipe or a device.
   std::error_code ignored;
   const fs::file_status existing = fs::status(path_, ignored);

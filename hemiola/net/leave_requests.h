@@ -47,8 +47,8 @@ class LeaveRequests {
   };
 
   // `control` is -1, or a descriptor on which the supervisor sends 'l' (leave once enough nodes
-  // remain), 'p' (preempted: leave in any case), 'e' (end the job) or 'c' (cut off from the launcher:
-  // like 'l', or like 'e' if all members are). End of file ends the process.
+  // remain), 'p' (preempted: leave in any case), 'e' (end the job) or 'c' (cut off from the
+  // launcher: like 'l', or like 'e' if all members are). End of file ends the process.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;

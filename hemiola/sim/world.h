@@ -154,9 +154,9 @@ class World {
   // A pending event. Its index in records_ is called its slot.
   struct Record {
     EventType type{};
-    bool admitted = false;  // message: Network::admit() has added the time to receive it
-    bool again = false;     // peer_up: the peer was connected before
-    bool closed = false;    // peer_lost: the other end has closed the connection
+    bool admitted = false;    // message: Network::admit() has added the time to receive it
+    bool again = false;       // peer_up: the peer was connected before
+    bool closed = false;      // peer_lost: the other end has closed the connection
     LeaveAsked request = {};  // leave_asked
     Kind kind{};
     bool is_from_background = false;  // call
@@ -298,7 +298,7 @@ class World {
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Worker* running_ = nullptr;
-  Membership stored_;                             // in the membership store
+  Membership stored_;  // in the membership store
   Instant store_outage_until_, store_outage_noticed_at_;
   std::optional<Instant> minority_since_;  // its first proposal under `stored_`
   Outbox out_;

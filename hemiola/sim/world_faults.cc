@@ -275,7 +275,8 @@ void World::apply(const Fault& fault) {
       return restart_node(fault.a);
     case Fault::Kind::leave:
       if (gone(fault.a)) return;
-      return push(now_, {.type = EventType::leave_asked, .request = fault.request, .node = fault.a});
+      return push(now_,
+                  {.type = EventType::leave_asked, .request = fault.request, .node = fault.a});
     case Fault::Kind::store_outage:
       store_outage_until_ = std::max(store_outage_until_, end);
       store_outage_noticed_at_ = now_ + fault.extra;

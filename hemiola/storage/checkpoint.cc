@@ -61,6 +61,10 @@ struct Checkpoints::Writing {
   Manifest manifest;
   Snapshot parts;  // until they are written, and then their files
   Report report = {};
+  std::atomic<Stage> stage = Stage::writing_parts;
+  // The collector will make no more calls before its report, so another checkpoint may overlap.
+  std::atomic<bool> needs_only_disk = false;
+  std::atomic<bool> is_reported = false;
 };
 
 Checkpoints::Checkpoints(CheckpointOptions options, Manifest base_manifest, JobData data,
@@ -85,18 +89,40 @@ void Checkpoints::begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort
   auto writing =
       std::make_shared<Writing>(std::move(plan), path, std::move(manifest), std::move(parts));
   writing_ = writing;
-  stage_ = Stage::writing_parts;
   {
     const std::lock_guard lock(mutex_);
     state_.totals.has_last = state_.has_found_disk_full = state_.needs_other_collector = false;
   }
   if (writing->parts.borrowed_bytes() > 0) write_own_parts(*writing, port);
   const auto work = [this, is_collector, writing](WorkerPort& own_port) {
-    if (stage_ == Stage::writing_parts) write_own_parts(*writing, own_port);
+    // Without tables, the others have nothing but the leader's log.
+    if (is_collector && writing->manifest.tables.empty()) {
+      if (writing->plan.rank != 0) collect(*writing, 0, own_port);
+      writing->needs_only_disk = true;
+    }
+    if (writing->stage == Stage::writing_parts) write_own_parts(*writing, own_port);
     is_collector ? complete(*writing, own_port) : await_collector(*writing, own_port);
   };
   transfer::StartInBackground start(work, writing->plan.members.size() > 1 ? kShare : "");
   port.call(start);
+}
+
+// The report is held first, because the end of the generation may abort that call.
+void Checkpoints::give_up_collecting(WorkerPort& port) {
+  const auto writing = writing_.lock();
+  if (!writing || !writing->needs_only_disk) return;
+  const Plan& plan = writing->plan;
+  const Report report{.error = "its disk hangs", .needs_other_collector = true};
+  if (plan.members.size() > 1)
+    transfer::hold(port, kShare, {share_of(plan, 0).id, encode_as_text(report)});
+  if (writing->is_reported.exchange(true)) return;
+  record(plan, report);
+  writing_.reset();
+}
+
+Checkpoints::Stage Checkpoints::stage() const {
+  const auto writing = writing_.lock();
+  return writing ? writing->stage.load() : Stage::idle;
 }
 
 void Checkpoints::write_own_parts(Writing& writing, WorkerPort& port) {
@@ -108,7 +134,8 @@ void Checkpoints::write_own_parts(Writing& writing, WorkerPort& port) {
     writing.parts = write_parts(parts, writing.path, store_);
   });
   if (error) writing.report.fail(writing.plan, writing.plan.rank, *error);
-  stage_ =
+  writing.report.needs_other_collector |= error.has_value();
+  writing.stage =
       writing.plan.rank == writing.plan.collector ? Stage::completing : Stage::awaiting_collector;
 }
 
@@ -116,11 +143,8 @@ void Checkpoints::complete(Writing& writing, WorkerPort& port) {
   const Plan& plan = writing.plan;
   Manifest& manifest = writing.manifest;
   Report& report = writing.report;
-  report.needs_other_collector = !report.error.empty();
-  // Without tables, the others have nothing but the leader's log.
   for (uint32_t rank = 0; rank < plan.members.size() && report.error.empty(); ++rank) {
-    if (rank == 0 || rank == plan.collector || !manifest.tables.empty())
-      collect(writing, rank, port);
+    if (rank == plan.collector || !manifest.tables.empty()) collect(writing, rank, port);
   }
   if (report.error.empty()) {
     const auto error = error_of([&] { publish_manifest(writing.path, manifest, store_); });
@@ -131,9 +155,13 @@ void Checkpoints::complete(Writing& writing, WorkerPort& port) {
     report.bytes = manifest.bytes();
     const NumberRange useless{options_.resumed + 1, options_.newest_at_resume + 1};
     remove_old(options_.folder, plan.number, options_.keep, store_, useless);
-    if (on_saved_) on_saved_(writing.path);
   } else {
     remove_checkpoint(writing.path, store_);
+  }
+  if (writing.is_reported.exchange(true)) return;  // a listener may know a newer checkpoint
+  if (report.error.empty()) {
+    if (on_saved_) on_saved_(writing.path);
+  } else {
     const bool moves = report.needs_other_collector && plan.has_untried_collector;
     log_(Level::warning,
          fmt::format("the checkpoint of epoch {} was not written{}: {}", manifest.epoch(),
@@ -190,7 +218,8 @@ void Checkpoints::await_collector(Writing& writing, WorkerPort& port) {
     return;
   }
   const Report report = Report::from(listing);
-  if (!report.error.empty()) remove_checkpoint(writing.path, store_);
+  if (!report.error.empty() && !writing.manifest.tables.empty())
+    remove_checkpoint(writing.path, store_);
   if (std::ranges::count(report.copied, plan.rank) > 0) {
     for (const CheckpointPlace& place : checkpoints_in(options_.folder)) {
       if (!has_manifest(place.path)) remove_checkpoint(place.path, store_);
@@ -231,8 +260,11 @@ bool Checkpoints::is_due(double elapsed) const {
 }
 
 uint32_t Checkpoints::next_number() const {
-  return std::max(next_sequence(options_.folder),
-                  begun_.empty() ? options_.first_number : begun_.back() + 1);
+  return std::max(next_sequence(options_.folder), next_own_number());
+}
+
+uint32_t Checkpoints::next_own_number() const {
+  return begun_.empty() ? options_.first_number : begun_.back() + 1;
 }
 
 std::string write_checkpoint_alone(const std::string& folder, Manifest manifest,

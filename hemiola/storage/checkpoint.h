@@ -49,8 +49,12 @@ class Checkpoints {
   // `manifest` is published, with the leader's progress log. REQUIRES: no node is_busy().
   void begin(Plan plan, Manifest manifest, Snapshot parts, WorkerPort& port);
 
+  // For a collector whose disk hangs: the checkpoint counts as failed, and no node stays busy with
+  // it. The write goes on, and completes it if the disk answers. With tables it does nothing.
+  void give_up_collecting(WorkerPort& port);
+
   enum class Stage : uint8_t { writing_parts, completing, awaiting_collector, idle };
-  Stage stage() const { return is_busy() ? stage_.load() : Stage::idle; }
+  Stage stage() const;
   bool is_busy() const { return !writing_.expired(); }
   struct State {
     CheckpointTotals totals;
@@ -75,6 +79,7 @@ class Checkpoints {
   // No checkpoint on this disk has this number or a higher one, nor has an abandoned one, into
   // which a frozen node may still write.
   uint32_t next_number() const;
+  uint32_t next_own_number() const;  // without a look at the disk
   // The checkpoints that this node has begun, in order. Some may have failed or been deleted.
   const std::vector<uint32_t>& begun() const { return begun_; }
   const std::string& folder() const { return options_.folder; }
@@ -98,7 +103,6 @@ class Checkpoints {
   const OnSaved on_saved_;
   std::vector<uint32_t> begun_;
   std::weak_ptr<Writing> writing_;
-  std::atomic<Stage> stage_ = Stage::idle;
   mutable std::mutex mutex_;
   State state_;
 };

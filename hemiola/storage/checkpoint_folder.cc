@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <span>
 
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/storage/snapshot_parts.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/hash.h"
@@ -37,6 +38,7 @@ bool is_checkpoint_file(std::string_view name) {
 }
 
 bool is_folder(const std::string& path) {
+  const DiskCalls::Scope call;
   std::error_code error;
   return fs::is_directory(path, error) && !error;
 }

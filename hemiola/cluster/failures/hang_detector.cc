@@ -80,7 +80,10 @@ void HangDetector::judge_busy(Worker& worker, Job job, Verdict& verdict) {
     verdict.warning = fmt::format("the others have waited {} for the program of {}, which {}",
                                   text_of(stall.length), name_of(options_.self), consequence);
   };
-  const Duration limit = job.needs_node ? options_.hang_limit : limit_of(worker);
+  const bool awaits_hung_disk = job.has_better_disk && work >= WorkerSample::State::writing;
+  const Duration limit = awaits_hung_disk ? kStopGrace
+                         : job.needs_node ? options_.hang_limit
+                                          : limit_of(worker);
   if (is_awaited) stall.length = stall.length + options_.heartbeat;
   if (stall.becomes_unusual()) warn("may hang; it is replaced after " + text_of(limit));
   const bool delays_stop =
@@ -88,7 +91,8 @@ void HangDetector::judge_busy(Worker& worker, Job job, Verdict& verdict) {
   if (!worker.is_hung && is_awaited && stall.length >= limit) {
     worker.is_hung = true;
     raise_limit(limits.doubled, work, limit + limit);
-    warn(limit == options_.hang_limit
+    warn(awaits_hung_disk ? "is removed, because its disk hangs"
+         : limit == options_.hang_limit
              ? "is removed as hung (cluster.hang_limit_s)"
              : "is removed as hung, because no such work has taken nearly as long");
     if (work == WorkerSample::State::micro_batch && options_.has_steps) {

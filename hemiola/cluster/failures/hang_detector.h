@@ -85,6 +85,8 @@ class HangDetector {
     Duration stopping = {};     // for how long it has been stopping, if it is
     // Without this node it would have to stop, so only ClusterOptions::hang_limit applies.
     bool needs_node = false;
+    // This node's disk hangs, and another machine could write or save in its place.
+    bool has_better_disk = false;
   };
 
   explicit HangDetector(const ClusterOptions& options) : options_(options) {}

@@ -29,38 +29,72 @@ bool replicas_are_equal(WorkerGeneration& generation, const ReplicaSet& replicas
   return !generation.any(own != generation.sum({generation.is_leader() ? own : 0})[0]);
 }
 
-// The collector is the most senior node of those whose machine has not failed to write for longest.
+struct MachineDisk {
+  uint32_t nodes = 0;
+  bool hangs = false, is_cut_off = false;
+  double last_failure = 0;
+};
+
+// The collector is the most senior node of those whose disk answers and has not failed for longest.
+// A machine without the launcher counts as if it had failed a round of attempts ago, so it collects
+// only when all others have just failed.
+void choose_collector(Checkpoints::Plan& plan, const std::map<uint64_t, MachineDisk>& machines) {
+  const double round_ago = std::max(plan.number - static_cast<double>(machines.size()), 0.0) + 0.5;
+  const auto badness = [&](const Member& member) {
+    const MachineDisk& disk = machines.at(member.domain.machine);
+    return std::pair(disk.hangs, std::max(disk.last_failure, disk.is_cut_off ? round_ago : 0));
+  };
+  const auto best = std::ranges::min_element(plan.members, {}, badness);
+  plan.collector = static_cast<uint32_t>(best - plan.members.begin());
+  plan.has_untried_collector = std::ranges::any_of(machines, [&](const auto& entry) {
+    const auto& [machine, disk] = entry;
+    return machine != best->domain.machine && !disk.hangs && disk.last_failure == 0;
+  });
+}
+
 // Nothing is returned while nodes are busy with the previous checkpoint; the `slowest` is then set.
-std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation, uint32_t& slowest) {
-  const Checkpoints& checkpoints = *generation.node.checkpoints;
+std::optional<Checkpoints::Plan> agree_on_plan(WorkerGeneration& generation,
+                                               const EngineConfig& config, uint32_t& slowest) {
+  Checkpoints& checkpoints = *generation.node.checkpoints;
   const std::vector<Member>& members = generation.node.members;
   const uint32_t self = generation.place().self.value;
-  enum : size_t { kStage, kNumber, kLastFailure, kValuesPerNode };
+  enum : size_t { kStage, kNumber, kLastFailure, kHangs, kIsCutOff, kValuesPerNode };
   std::vector<double> values(members.size() * kValuesPerNode);
   const auto of = [&](uint32_t rank) { return std::span(values).subspan(rank * kValuesPerNode); };
   if (generation.is_first_of_node()) {
+    const bool hangs = *generation.node.has_hung_disk;
     of(self)[kStage] = static_cast<double>(checkpoints.stage());
-    of(self)[kNumber] = checkpoints.next_number();
+    of(self)[kNumber] = hangs ? checkpoints.next_own_number() : checkpoints.next_number();
     of(self)[kLastFailure] = checkpoints.state().last_failure;
+    of(self)[kHangs] = hangs;
+    of(self)[kIsCutOff] = *generation.node.is_cut_off;
   }
   values = generation.sum(std::move(values));
 
   Checkpoints::Plan plan{.generation = generation.node.number, .members = members, .rank = self};
-  std::map<uint64_t, double> last_failures;  // by machine
-  const auto last_failure = [&](uint32_t rank) -> double& {
-    return last_failures[members[rank].domain.machine];
-  };
+  std::map<uint64_t, MachineDisk> machines;
   for (uint32_t rank = 0; rank < members.size(); ++rank) {
     if (of(rank)[kStage] < of(slowest)[kStage]) slowest = rank;
     plan.number = std::max(plan.number, static_cast<uint32_t>(of(rank)[kNumber]));
-    last_failure(rank) = std::max(last_failure(rank), of(rank)[kLastFailure]);
+    MachineDisk& disk = machines[members[rank].domain.machine];
+    ++disk.nodes;
+    disk.hangs |= of(rank)[kHangs] > 0;
+    disk.is_cut_off |= of(rank)[kIsCutOff] > 0;
+    disk.last_failure = std::max(disk.last_failure, of(rank)[kLastFailure]);
+  }
+  size_t answering = 0;
+  for (const auto& [machine, disk] : machines) answering += disk.hangs ? 0 : disk.nodes;
+  if (checkpoints.base_manifest().tables.empty()) {
+    if (answering > 0 && of(self)[kHangs] > 0 && generation.is_first_of_node())
+      checkpoints.give_up_collecting(generation.port);
+  } else if (answering < members.size() && config.survives() &&
+             answering >= std::max<size_t>(config.cluster.min_nodes, (members.size() + 1) / 2)) {
+    // No checkpoint is possible until these nodes have left, and handed over their rows. If they
+    // are many, they probably share a disk with the others.
+    wait_for_hung_disks(generation);
   }
   if (of(slowest)[kStage] < static_cast<double>(Checkpoints::Stage::idle)) return std::nullopt;
-  for (uint32_t rank = 0; rank < members.size(); ++rank) {
-    if (last_failure(rank) < last_failure(plan.collector)) plan.collector = rank;
-  }
-  plan.has_untried_collector =
-      std::ranges::count(last_failures, 0, [](const auto& entry) { return entry.second; }) > 1;
+  choose_collector(plan, machines);
   return plan;
 }
 
@@ -189,7 +223,7 @@ void CheckpointWriter::write(WorkerGeneration& generation, Occasion occasion) {
   const double now = elapsed(generation);
   generation.defer_rebalancing();
   uint32_t slowest = 0;
-  const auto plan = agree_on_plan(generation, slowest);
+  const auto plan = agree_on_plan(generation, config_, slowest);
   auto rows = plan ? parts_of_rows(generation) : std::nullopt;
   if (rows && generation.is_first_of_node())
     begin(generation, *plan, std::move(*rows), now, occasion);
@@ -241,7 +275,8 @@ void CheckpointWriter::write_if_due(WorkerGeneration& generation) {
 bool CheckpointWriter::leader_writes_alone(const WorkerGeneration& generation) const {
   const Checkpoints* checkpoints = generation.node.checkpoints;
   return program_.is_local() && position_.here().loop && generation.is_leader() && checkpoints &&
-         checkpoints->state().last_failure == 0;
+         checkpoints->state().last_failure == 0 && !*generation.node.has_hung_disk &&
+         !*generation.node.is_cut_off;
 }
 
 void CheckpointWriter::write_own_replica_if_due(WorkerGeneration& generation) {

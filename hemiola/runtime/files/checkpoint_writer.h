@@ -37,8 +37,8 @@ class CheckpointWriter {
   void keep_start_of_pass(WorkerGeneration& generation);
   void write_if_due(WorkerGeneration& generation);
   // On the leader of local steps, without the other workers. A mean could take minutes, whereas a
-  // resume from this replica loses only their steps since the last exchange. Once its disk has
-  // failed, checkpoints need a pause.
+  // resume from this replica loses only their steps since the last exchange. If it is no good
+  // collector, checkpoints need a pause.
   bool leader_writes_alone(const WorkerGeneration& generation) const;
   void write_own_replica_if_due(WorkerGeneration& generation);
   // A failure that must fail the job is kept in error(), so the program can still save its model.

@@ -14,6 +14,22 @@ namespace {
 // Each attempt may write a whole model, but a request to stop is noticed only between pauses.
 constexpr Duration kLongestDiskPause = seconds(5);
 
+// A worker that sleeps counts as holding up the job, unlike one in a sum. So all first wait for
+// their own disks, and a disk that hangs is blamed on its node alone.
+void wait_on_each_node(WorkerGeneration& generation, const std::function<bool()>& must_wait) {
+  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
+  const Instant start = generation.port.now();
+  while (generation.is_first_of_node() && must_wait()) {
+    const Duration share{(generation.port.now() - start).ns / 8};
+    const Duration pause = std::clamp(share, microseconds(200), milliseconds(50));
+    const Instant due = generation.port.now() + pause;
+    generation.port.sleep(pause);
+    // The generation has ended, which a call throws. Any other call would count as progress.
+    if (generation.port.now() < due) generation.current_log();
+  }
+  generation.sum({});
+}
+
 }  // namespace
 
 bool DiskWait::is_over(WorkerGeneration& generation) const {
@@ -40,26 +56,18 @@ Error with_machine(const WorkerGeneration& generation, const Error& error) {
                error.code());
 }
 
-// A worker that sleeps counts as holding up the job, unlike one in a sum. So all first wait for
-// their own disks, and a disk that hangs is blamed on its node alone.
 bool wait_for_checkpoint(WorkerGeneration& generation) {
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
   using Stage = Checkpoints::Stage;
-  for (const Stage stage : {Stage::writing_parts, Stage::completing, Stage::awaiting_collector}) {
-    const Instant start = generation.port.now();
-    while (generation.is_first_of_node() && checkpoints->stage() <= stage) {
-      const Duration share{(generation.port.now() - start).ns / 8};
-      const Duration pause = std::clamp(share, microseconds(200), milliseconds(50));
-      const Instant due = generation.port.now() + pause;
-      generation.port.sleep(pause);
-      // The generation has ended, which a call throws. Any other call would count as progress.
-      if (generation.port.now() < due) generation.current_log();
-    }
-    generation.sum({});
-  }
+  for (const Stage stage : {Stage::writing_parts, Stage::completing, Stage::awaiting_collector})
+    wait_on_each_node(generation, [&] { return checkpoints->stage() <= stage; });
   return generation.any(generation.is_leader() && checkpoints->state().has_found_disk_full);
+}
+
+void wait_for_hung_disks(WorkerGeneration& generation) {
+  wait_on_each_node(generation, [&] { return generation.node.has_hung_disk->load(); });
 }
 
 bool make_room_on_disk(WorkerGeneration& generation) {

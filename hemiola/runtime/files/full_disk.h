@@ -1,4 +1,4 @@
-// How a job goes on writing when a disk is full. All but DiskWait are collective.
+// How a job goes on writing when a disk is full or hangs. All but DiskWait are collective.
 #pragma once
 
 #include <functional>
@@ -29,6 +29,8 @@ class DiskWait {
 Error with_machine(const WorkerGeneration& generation, const Error& error);
 // Returns whether the checkpoint that was being written has found a disk full.
 bool wait_for_checkpoint(WorkerGeneration& generation);
+// Waits while a node's disk hangs. That node soon leaves if another machine can write instead.
+void wait_for_hung_disks(WorkerGeneration& generation);
 // Releases the reserved space or deletes a spare checkpoint, if there is any.
 bool make_room_on_disk(WorkerGeneration& generation);
 // Repeats `attempt` until it succeeds in all workers. When it gives up, it throws the worker's own

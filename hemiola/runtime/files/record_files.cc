@@ -9,6 +9,7 @@
 
 #include "hemiola/control/this_process.h"
 #include "hemiola/core/random.h"
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/record/record_json.h"
 #include "hemiola/runtime/files/run_report.h"
 #include "hemiola/unstable/io/file_store.h"
@@ -86,6 +87,7 @@ RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Decla
 }
 
 uint64_t RecordFiles::fingerprint_of_file() const {
+  const DiskCalls::Scope call;
   struct stat status{};
   const std::string path = fmt::format("{}/{}", folder_, record::kRecordFile);
   return ::lstat(path.c_str(), &status) == 0

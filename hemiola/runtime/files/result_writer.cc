@@ -200,6 +200,7 @@ bool ResultWriter::report_and_save(WorkerGeneration& generation, bool early) {
 void ResultWriter::conclude(WorkerGeneration& generation, Concluded how, bool at_boundary) {
   const bool early = how == Concluded::early;
   const bool writes_checkpoint = at_boundary && generation.node.checkpoints;
+  wait_for_hung_disks(generation);  // such a node could neither write results nor exit
   // Exact steps give up second copies before they run short.
   const uint32_t copies = declared_.has_exact_tables() ? 1 : declared_.replication_factor();
   const auto load = early ? load_if_short_of_memory(generation, copies) : std::nullopt;

@@ -176,6 +176,7 @@ NodeLink Node::link_for_cluster() {
               [this] { return declared().trains_tables() || declared().has_exact_tables(); },
           .only_receives = [this] { return state_->awaits_model() && !declared().trains_tables(); },
           .workers = sample_workers,
+          .oldest_disk_call = [this] { return attachment_.disk_calls->oldest(); },
           .on_end = [this](const JobOver& over) { prepare_saving_alone(over); },
           .state_size =
               [this] {
@@ -339,6 +340,8 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   cluster.record_conclusion(state_->concluded());
   if (NodeGeneration* generation = state_->generation()) {
     generation->cluster_wants_pause = &cluster.wants_pause();
+    generation->is_cut_off = &cluster.is_cut_off_from_store();
+    generation->has_hung_disk = &cluster.has_hung_disk();
     configure_generation(*generation, membership);
   }
 }

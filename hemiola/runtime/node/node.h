@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "hemiola/cluster/state_machine.h"
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/record/state_machine.h"
 #include "hemiola/runtime/files/emergency_checkpoint.h"
 #include "hemiola/runtime/files/record_files.h"
@@ -54,6 +55,7 @@ class Node {
     bool joins_later = false;  // this node joins a job that has already begun
     bool spans_machines = false;
     const FileStore* disk = &hemiola::disk();  // for checkpoints and models
+    const DiskCalls* disk_calls = &DiskCalls::of_this_process();
     std::function<void()> before_summary = {};
     // Tables above their share of this are redistributed during training instead of before it.
     size_t large_bytes = TableOptions{}.large_bytes;
