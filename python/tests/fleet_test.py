@@ -40,6 +40,14 @@ def log_of(machine):
     return Path(f"{machine.name}.log").read_text()
 
 
+def saved_epoch(fleet):
+    """How many complete epochs the launcher's newest checkpoint has."""
+    with contextlib.suppress(ValueError, FileNotFoundError):
+        newest = max(fleet.run.glob("checkpoints/ckpt-*/manifest.json"))
+        return len(json.loads(newest.read_text())["run"]["epochs"])
+    return 0
+
+
 def has_lost_no_epoch(stopped, successor):
     return int(notes(f"epochs-{successor.name}")[0]) >= int(notes(f"epochs-{stopped.name}")[-1])
 
@@ -824,6 +832,19 @@ def test_a_leader_that_is_preempted_without_the_launcher_does_not_stop_the_other
     assert notes("starts") == ["a", "b"]
 
 
+def test_a_leader_that_alone_loses_the_launcher_leaves_and_the_others_go_on(network, fleet):
+    a, b = map(network.public, "ab")
+    fleet.listen("checkpoint.every=1s", "cluster.patience_s=5", IMPATIENT)
+    fleet.add(a)
+    other = fleet.add(b)
+    a.shell(f"ip route add blackhole {fleet.home.address}")
+    fleet.wait_until(lambda: not a.processes("python"))
+    epoch = int(notes("epochs-b")[-1])
+    fleet.wait_until(lambda: saved_epoch(fleet) > epoch)
+    fleet.finish(other)
+    assert notes("starts") == ["a", "b"]
+
+
 def test_nobody_waits_for_a_machine_that_has_left_before_the_job_began(network, fleet):
     a, b, c = map(network.public, "abc")
     (b.disk / "loading").touch()
@@ -952,6 +973,24 @@ def test_a_job_whose_disks_are_all_full_waits_for_space(network, fleet):
     a.shell("mount -o remount,size=10m runs")
     fleet.finish(*agents)
     assert "was deleted" not in log_of(a)
+
+
+@pytest.mark.parametrize("end", ["stop", "finish"])
+def test_a_leader_whose_disk_hangs_keeps_neither_checkpoints_nor_results_from_arriving(network,
+                                                                                       fleet, end):
+    a, b = map(network.public, "ab")
+    shutil.copy(Path(__file__).with_name("hung_disk.py"), a.disk / "local.py")
+    fleet.listen("checkpoint.every=1s", IMPATIENT)
+    agents = [fleet.add(a), fleet.add(b)]
+    (a.disk / "hang").touch()
+    fleet.wait_until(lambda: "the disk of node 0 on a " in log_of(a))
+    epoch = int(notes("epochs-b")[-1])
+    fleet.wait_until(lambda: saved_epoch(fleet) > epoch)
+    if end == "finish":
+        return fleet.finish(*agents)
+    fleet.launcher.terminate()
+    assert exit_codes(fleet.launcher) == [STOPPED]
+    assert saved_epoch(fleet) >= int(notes("epochs-b")[-1]) - 1
 
 
 def begin_upload_of_last_checkpoint(network, fleet):

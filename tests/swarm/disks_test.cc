@@ -1,6 +1,7 @@
-// Simulated jobs whose machines have separate disks, of which some are full and all are slow, while
-// nodes fail and join. Each step adds 1 to all weights and rows, and to a registered variable. So
-// all numbers in a process, a checkpoint or a saved model must be equal.
+// Simulated jobs whose machines have separate disks, of which some are full or hang and all are
+// slow, while nodes fail, join and lose the launcher. Each step adds 1 to all weights and rows, and
+// to a registered variable. So all numbers in a process, a checkpoint or a saved model must be
+// equal, and they say how old it is.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -8,6 +9,7 @@
 #include <numeric>
 
 #include "hemiola/core/exit_status.h"
+#include "hemiola/io/disk_calls.h"
 #include "hemiola/io/faulty_disk_for_test.h"
 #include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/sim/world.h"
@@ -32,6 +34,64 @@ struct DiskTrial {
   std::string scheme = {};
   transfer::Sabotage sabotage = {};
   std::vector<sim::Fault> faults = {};  // unless they are random
+  uint32_t steps = kDiskSteps;
+  double step_seconds = 0.01;  // with all nodes
+  // During this time, each sync on these disks takes `seconds`, or until the time is over.
+  struct Stall {
+    std::set<uint32_t> disks = {};
+    double from = 0, to = 1e6, seconds = 1e6;
+  } stall = {};
+  double seconds_per_megabyte = 0;  // unlike seconds_to_write, these are spent in the disk's calls
+  ClusterSabotage cluster_sabotage = {};
+};
+
+// Its calls take virtual time, and it never syncs.
+class SimulatedDisk final : public FileStore {
+ public:
+  SimulatedDisk(const DiskTrial& trial, uint32_t number, sim::World& world)
+      : trial_(trial), stalls_(trial.stall.disks.contains(number)), world_(world) {}
+
+  int create(const std::string& path, std::unique_ptr<File>& file) const override {
+    auto slow = std::make_unique<SlowFile>(*this);
+    const int error = disk().create(path, slow->real);
+    if (error == 0) file = std::move(slow);
+    return error;
+  }
+  int rename(const std::string& from, const std::string& to) const override {
+    return disk().rename(from, to);
+  }
+  int remove(const std::string& path) const override { return disk().remove(path); }
+  int make_folder(const std::string& path) const override { return disk().make_folder(path); }
+  int sync_folder(const std::string&) const override { return 0; }
+
+  mutable DiskCalls calls;
+
+ private:
+  struct SlowFile final : File {
+    explicit SlowFile(const SimulatedDisk& its_disk) : owner(its_disk) {}
+    int write(std::span<const std::byte> bytes) override {
+      owner.block(owner.trial_.seconds_per_megabyte * static_cast<double>(bytes.size()) / 1e6);
+      return real->write(bytes);
+    }
+    int sync() override {
+      const DiskTrial::Stall& stall = owner.trial_.stall;
+      const double now = (owner.world_.now() - Instant{}).seconds();
+      if (owner.stalls_ && now >= stall.from) owner.block(std::min(stall.seconds, stall.to - now));
+      return 0;
+    }
+
+    const SimulatedDisk& owner;
+    std::unique_ptr<File> real;
+  };
+
+  void block(double time) const {
+    const DiskCalls::Scope call(calls);
+    if (WorkerPort* caller = world_.running_worker()) caller->spend(seconds(time));
+  }
+
+  const DiskTrial& trial_;
+  const bool stalls_;
+  sim::World& world_;
 };
 
 class DiskJob {
@@ -41,6 +101,7 @@ class DiskJob {
     setup_.settings.config().checkpoint.simulated_bytes_per_second =
         static_cast<double>(trial_.weights * sizeof(float)) / trial_.seconds_to_write;
     sim::World world(world_options());
+    world_ = &world;
     for (NodeId node{0}; node.value < kDiskNodes; ++node.value) {
       auto [core, serve] = start_process(node);
       world.add_node(std::move(core), std::move(serve));
@@ -48,6 +109,8 @@ class DiskJob {
     const sim::Outcome outcome = world.run();
     seconds = (outcome.end - Instant{}).seconds();
     if (!job_finished(outcome.over)) failure = outcome.over.reason + outcome.stuck_reason;
+    has_stopped = outcome.finished && outcome.over.ok && outcome.over.early;
+    members = world.membership_in_store().nodes();
   }
 
   std::string violation, failure;
@@ -55,6 +118,10 @@ class DiskJob {
   std::vector<float> checkpoints;  // their steps
   uint32_t models = 0, joins = 0;
   double seconds = 0;
+  bool has_stopped = false;
+  size_t members = 0;  // at the end
+  // In steps. A checkpoint is *delivered* if it is complete on a machine that reaches the launcher.
+  float reached = 0, delivered = 0, most_undelivered = 0;
 
  private:
   Config config() {
@@ -63,17 +130,21 @@ class DiskJob {
                   .settings = trial_.settings,
                   .output = {.quiet = true, .log = nullptr},
                   .listener = std::bind_front(&DiskJob::on_event, this),
-                  .simulation = {.ns_per_example = 1e7, .checkpoints = true}};
-    config.settings.insert(config.settings.end(), {"cluster.admit=all", "cluster.patience_s=3"});
+                  .simulation = {.ns_per_example = 1e9 * trial_.step_seconds, .checkpoints = true}};
+    config.settings.emplace_back("cluster.admit=all");
+    if (trial_.steps == kDiskSteps) config.settings.emplace_back("cluster.patience_s=3");
     return config;
   }
 
   sim::WorldOptions world_options() {
     sim::WorldOptions options{.seed = trial_.seed};
     options.network.jitter = options.network.latency = microseconds(300);
-    options.deadline = Instant{} + hemiola::seconds(200);
+    options.deadline = Instant{} + hemiola::seconds(400);
     options.membership_store = true;
     options.create_process = [this](NodeId node) { return start_process(node); };
+    options.log = [this](Instant, NodeId, Level level, std::string_view line) {
+      if (level == Level::warning && line.contains("disk")) warnings.emplace_back(line);
+    };
     options.faults = trial_.faults;
     if (!trial_.has_faults) return options;
     options.faults = sim::random_faults(trial_.seed, {.nodes = kDiskNodes,
@@ -103,6 +174,9 @@ class DiskJob {
     options.cluster.domain.machine = disk_of_node;
     options.attachment.flags.run_folder = folder_.path(std::to_string(disk_of_node));
     make_folders(options.attachment.flags.run_folder, disk());
+    options.cluster.sabotage = trial_.cluster_sabotage;
+    options.attachment.disk = &disks_.emplace_back(trial_, disk_of_node, *world_);
+    options.attachment.disk_calls = &disks_.back().calls;
     if (trial_.full.contains(disk_of_node)) options.attachment.disk = &full_disk_;
     auto& node = nodes_.emplace_back(setup_, std::bind_front(&DiskJob::train, this), options);
     return {node.take_core(), [&node](WorkerPort& port) { node.serve(port); }};
@@ -129,15 +203,24 @@ class DiskJob {
     std::vector<int64_t> keys(kDiskRows);
     std::iota(keys.begin(), keys.end(), 0);
     const std::vector<float> gradients(kDiskRows, -1);
-    for ([[maybe_unused]] const uint64_t step : exact.steps(kDiskSteps)) {
+    for ([[maybe_unused]] const uint64_t step : exact.steps(trial_.steps)) {
       for ([[maybe_unused]] const uint32_t index : exact.micro_batches(kDiskNodes)) {
         if (table) table->push(keys, gradients);
         exact.contribute({.tensors = {{gradients.data(), 1}}, .examples = 1});
       }
       for (float& weight : weights) ++weight;
       if (trial_.scheme.empty()) require_all(weights, ++count, "a process");
+      reached = std::max(reached, weights[0]);
+      most_undelivered = std::max(most_undelivered, reached - delivered);
     }
     run.finish();
+  }
+
+  bool reaches_launcher(const std::string& path) const {
+    return std::ranges::none_of(trial_.faults, [&](const sim::Fault& fault) {
+      return fault.kind == sim::Fault::Kind::cut_from_store && fault.at <= world_->now() &&
+             path.starts_with(folder_.path(std::to_string(trial_.disks[fault.a.value])));
+    });
   }
 
   void on_event(const RunEvent& event) try {
@@ -147,7 +230,7 @@ class DiskJob {
       const ModelReader reader(model->folder);
       const Matrix rows = reader.values(reader.table("rows"));
       for (uint32_t row = 0; row < kDiskRows; ++row)
-        require_all(rows.row(row), kDiskSteps, model->folder);
+        require_all(rows.row(row), reached, model->folder);
       ++models;
     }
     const auto* saved = std::get_if<CheckpointSaved>(&event);
@@ -161,6 +244,7 @@ class DiskJob {
       reader.row(TableId{0}, key, std::span(values).subspan(trial_.weights + key.value, 1));
     require_all(values, values[0], good.path);
     checkpoints.push_back(values[0]);
+    if (reaches_launcher(good.path)) delivered = std::max(delivered, values[0]);
   } catch (const Error& error) {
     violation = error.what();
   }
@@ -169,6 +253,8 @@ class DiskJob {
   const test::TempFolder folder_;
   const test::FaultyDisk full_disk_{{.at = 0, .fault = test::Fault::stays_full}};
   runtime::NodeSetup setup_;
+  sim::World* world_ = nullptr;  // during the run
+  std::list<SimulatedDisk> disks_;
   std::list<runtime::SimulatedNode> nodes_;
 };
 
@@ -182,6 +268,89 @@ DiskTrial random_disk_trial(uint64_t seed) {
   trial.seconds_to_write = random.uniform(0.001, 0.08);
   return trial;
 }
+
+// The jobs that follow last for half a minute or more.
+constexpr double kStepSeconds = 0.2, kInterval = 1.5, kSilence = 3;
+constexpr uint32_t kLongJob = 150;
+
+DiskTrial long_trial(double patience = 600) {
+  return {.settings = {fmt::format("checkpoint.every={} s", kInterval),
+                       fmt::format("cluster.silence_limit_s={}", kSilence),
+                       fmt::format("cluster.patience_s={}", patience)},
+          .steps = kLongJob,
+          .step_seconds = kStepSeconds};
+}
+
+// What a machine's agent does without the launcher.
+void cut_off(DiskTrial& trial, uint32_t machine, double at, double patience) {
+  for (NodeId node{0}; node.value < kDiskNodes; ++node.value) {
+    if (trial.disks[node.value] != machine) continue;
+    trial.faults.push_back(sim::cut_from_store(Instant{} + seconds(at), node, seconds(1e5)));
+    trial.faults.push_back(sim::leave(Instant{} + seconds(at + patience), node,
+                                      {.may_wait = true, .has_lost_launcher = true}));
+  }
+}
+
+// One machine's disk hangs, or some or all machines lose the launcher. Unless all do, the machine
+// of the last node stays good, and the user may stop the job.
+struct Outage {
+  enum Kind : uint8_t { hung_disk, some_cut_off, all_cut_off };
+
+  explicit Outage(uint64_t seed) : kind(static_cast<Kind>(seed % 3)) {
+    Random random(mix(seed, 2));
+    patience = kind == hung_disk ? 25 : 8;
+    trial = long_trial(patience);
+    trial.seed = seed;
+    trial.has_table = seed / 3 % 3 == 1;
+    if (seed / 3 % 3 == 2) trial.scheme = "local(4)";
+    if (random.chance(0.3)) trial.disks = {0, 0, 1, 1};
+    trial.seconds_to_write = random.uniform(0.01, 0.4);
+    const uint32_t good = trial.disks.back();
+    const auto victim = static_cast<uint32_t>(random.chance(0.7) ? 0 : random.below(good));
+    const double at = random.uniform(1, 12);
+    if (kind == hung_disk) trial.stall = {{victim}, at, random.chance(0.3) ? at + 20 : 1e6};
+    for (uint32_t machine = 0; machine <= good && kind != hung_disk; ++machine) {
+      if (kind == all_cut_off || machine == victim || (machine != good && random.chance(0.3)))
+        cut_off(trial, machine, at + random.uniform(0, 1), patience);
+    }
+    if (kind == all_cut_off) stop = at + patience;
+    if (kind == all_cut_off || random.chance(0.5)) return;
+    stop = at + random.uniform(1, 12);
+    trial.faults.push_back(
+        sim::leave(Instant{} + seconds(*stop), NodeId{kDiskNodes - 1}, {.whole_job = true}));
+  }
+
+  // Returns the first promise that the job breaks.
+  std::string judge() const {
+    const DiskJob job(trial);
+    if (!job.violation.empty()) return job.violation;
+    // A disk may hang at the end of one attempt, which takes two more heartbeats to notice. Each of
+    // the three pauses, for that attempt, its failure and the next, may come two steps late.
+    const double to_write =
+        2 * trial.seconds_to_write + 2 * ClusterOptions().heartbeat.seconds() + 6 * kStepSeconds;
+    // With a table, each node of a machine must find out for itself that it cannot write its rows.
+    const bool hang_in_turn = kind == hung_disk && trial.has_table && trial.disks[1] == 0;
+    const double oldest =
+        (hang_in_turn ? 2 : 1) * (2 * kInterval + kSilence + to_write) / kStepSeconds;
+    if (kind != all_cut_off && job.most_undelivered > oldest)
+      return fmt::format("stale: the launcher was {} steps behind", job.most_undelivered);
+    if (!job.has_stopped && !job.failure.empty()) return job.failure;
+    if (job.has_stopped != stop.has_value())
+      return "stopped: nobody has asked for that, or in vain";
+    if (stop && job.seconds > *stop + patience + kSilence + to_write) return "slow: the stop";
+    if (!stop && kind == some_cut_off && job.members == kDiskNodes) return "nobody has left";
+    // Replicas may be a round apart, and the last checkpoint has their mean.
+    const float last = job.reached - (trial.scheme.empty() ? 0.0F : 4.0F);
+    if (kind != all_cut_off) return job.delivered >= last ? "" : "lost: the last step";
+    if (job.checkpoints.empty() || job.checkpoints.back() < last) return "lost: the last step";
+    return std::ranges::count(job.checkpoints, job.reached) > 1 ? "it has saved twice" : "";
+  }
+
+  const Kind kind;
+  double patience = 0;
+  DiskTrial trial;
+  std::optional<double> stop;  // when the job is first asked to
+};
 
 class Disks : public testing::Test {
  protected:
@@ -221,6 +390,122 @@ TEST_F(Disks, A_checkpoint_that_mixes_the_parts_of_two_snapshots_is_caught) {
     is_caught = DiskJob(trial).violation.contains("mixes");
   }
   EXPECT_TRUE(is_caught);
+}
+
+TEST_F(Disks, Checkpoints_stay_fresh_and_a_stop_saves_the_last_step_in_any_outage) {
+  for (const uint64_t seed : seeds(45, 900)) EXPECT_EQ(Outage(seed).judge(), "") << replay(seed);
+}
+
+// Whether the oracle finds that problem in any of the first outages of this kind.
+bool finds(Outage::Kind kind, std::string_view problem,
+           const std::function<void(DiskTrial&)>& spoil) {
+  for (uint64_t seed = kind; seed < 60; seed += 3) {
+    Outage outage(seed);
+    spoil(outage.trial);
+    if (outage.judge().starts_with(problem)) return true;
+  }
+  return false;
+}
+
+TEST_F(Disks, A_collector_that_is_cut_off_or_whose_disk_hangs_is_caught) {
+  EXPECT_TRUE(finds(Outage::some_cut_off, "stale", [](DiskTrial& trial) {
+    trial.cluster_sabotage = ClusterSabotage::hides_lost_store;
+  }));
+  EXPECT_TRUE(finds(Outage::hung_disk, "stale", [](DiskTrial& trial) {
+    trial.cluster_sabotage = ClusterSabotage::hides_hung_disk;
+  }));
+}
+
+TEST_F(Disks, An_agent_that_ends_a_job_which_others_could_continue_is_caught) {
+  EXPECT_TRUE(finds(Outage::some_cut_off, "stopped", [](DiskTrial& trial) {
+    for (sim::Fault& fault : trial.faults) fault.request.whole_job = true;
+  }));
+}
+
+TEST_F(Disks, The_membership_changes_while_only_the_leader_is_cut_off) {
+  for (const bool has_table : {false, true}) {
+    DiskTrial trial = long_trial();
+    trial.has_table = has_table;
+    const DiskJob undisturbed(trial);
+    cut_off(trial, 0, 1, 600);
+    trial.faults.push_back(sim::kill(Instant{} + seconds(5), NodeId{1}));
+    trial.faults.push_back(sim::restart(Instant{} + seconds(6), NodeId{1}));
+    const DiskJob job(trial);
+    EXPECT_EQ(job.violation + job.failure, "");
+    EXPECT_EQ(job.members, kDiskNodes);
+    EXPECT_EQ(job.joins, 1U);
+    EXPECT_LT(job.seconds, undisturbed.seconds + 3);
+  }
+}
+
+TEST_F(Disks, A_node_that_has_lost_the_launcher_stays_while_the_job_needs_it) {
+  DiskTrial trial = long_trial(5);
+  trial.settings.emplace_back("cluster.min_nodes=4");
+  cut_off(trial, 0, 1, 5);
+  const DiskJob job(trial);
+  EXPECT_EQ(job.violation + job.failure, "");
+  EXPECT_EQ(job.delivered, kLongJob);
+}
+
+TEST_F(Disks, A_machine_that_is_cut_off_collects_if_the_others_are_full) {
+  DiskTrial trial = long_trial();
+  trial.full = {1, 2, 3};
+  cut_off(trial, 0, 1, 600);
+  const DiskJob job(trial);
+  EXPECT_EQ(job.violation + job.failure, "");
+  EXPECT_GE(job.checkpoints.size(), 8U);
+  EXPECT_EQ(job.checkpoints.back(), kLongJob);
+}
+
+TEST_F(Disks, A_hung_disk_is_named_once_and_its_machine_trains_until_the_end) {
+  DiskTrial trial = long_trial();
+  const DiskJob healthy(trial);
+  trial.stall = {{0}, 5};
+  const DiskJob job(trial);
+  EXPECT_EQ(job.violation + job.failure, "");
+  EXPECT_EQ(count_of(job, "the disk of node 0 on machine 0 has not answered"), 1);
+  EXPECT_LT(job.seconds, healthy.seconds + kStopGrace.seconds() + 2);
+}
+
+TEST_F(Disks, A_node_that_waits_for_a_hung_disk_with_borrowed_memory_leaves) {
+  DiskTrial trial = long_trial();
+  trial.weights = 1 << 17;
+  trial.settings.emplace_back("cluster.memory_mb=1");
+  trial.stall = {{0}, 5};
+  const DiskJob job(trial);
+  EXPECT_EQ(job.violation + job.failure, "");
+  EXPECT_EQ(job.members, kDiskNodes - 1);
+  EXPECT_EQ(job.delivered, kLongJob);
+  EXPECT_LT(job.seconds, 2 * kLongJob * kStepSeconds + kStopGrace.seconds() + 2);
+}
+
+TEST_F(Disks, A_checkpoint_that_takes_far_longer_than_the_silence_limit_is_no_hang) {
+  DiskTrial trial = long_trial();
+  trial.weights = 2 << 20;  // in 8 calls
+  trial.steps = 20;
+  trial.seconds_per_megabyte = 0.6 * kSilence;
+  const DiskJob job(trial);
+  EXPECT_EQ(job.violation + job.failure, "");
+  EXPECT_EQ(job.checkpoints.size(), 2U);
+  EXPECT_EQ(job.members, kDiskNodes);
+  EXPECT_EQ(count_of(job, "has not answered"), 0);
+}
+
+TEST_F(Disks, If_every_sync_takes_longer_than_that_limit_the_job_still_gets_its_checkpoints) {
+  for (const bool has_table : {false, true}) {
+    for (const std::vector<uint32_t>& disks : {std::vector{0U, 0U, 0U, 0U}, {0U, 1U, 2U, 3U}}) {
+      DiskTrial trial = long_trial();
+      trial.has_table = has_table;
+      trial.disks = disks;
+      trial.steps = 4 * kLongJob;
+      trial.stall = {.disks = {0, 1, 2, 3}, .seconds = 2 * kSilence};
+      const DiskJob job(trial);
+      EXPECT_EQ(job.violation + job.failure, "");
+      EXPECT_GE(job.checkpoints.size(), 3U);
+      EXPECT_EQ(job.delivered, trial.steps);
+      EXPECT_EQ(job.members, kDiskNodes);
+    }
+  }
 }
 
 TEST_F(Disks, A_machine_that_cannot_write_is_named_once_and_costs_no_checkpoint) {
