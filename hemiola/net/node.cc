@@ -75,6 +75,13 @@ Node::~Node() = default;
 
 // --- the loop --------------------------------------------------------------------------------
 
+void Node::use_links(const auto& work) noexcept try {
+  if (!have_links_failed_) work();
+} catch (const std::exception& error) {
+  have_links_failed_ = true;
+  fail(error);
+}
+
 JobOver Node::run() {
   loop_lock_.lock();
   now_ = poller_.now();
@@ -121,19 +128,21 @@ void Node::take_events(std::span<const epoll_event> events) {
     if (event.data.u64 == Poller::kTimer) {
       timer_due_ = true;
     } else if (event.data.u64 != Poller::kKick) {
-      links_.ready(event.data.u64, event.events, now_);
+      use_links([&] { links_.ready(event.data.u64, event.events, now_); });
     }
   }
 }
 
 void Node::process() {
   now_ = poller_.now();
-  if (links_.has_more()) links_.continue_reading(now_);
-  for (bool more = true; more && !over_;) {
-    more = false;
-    process_once(more);
-  }
-  if (over_) links_.flush();
+  use_links([this] {
+    if (links_.has_more()) links_.continue_reading(now_);
+    for (bool more = true; more && !over_;) {
+      more = false;
+      process_once(more);
+    }
+    if (over_) links_.flush();
+  });
   arm_timer();
   publish_stats();
 }
@@ -221,12 +230,16 @@ void Node::handle(Event event) {
     core_->on(std::move(event), now_, out_);
     apply_effects();
   } catch (const std::exception& error) {
-    // invalid_input is the default code of an Error, but here the input is not the user's.
-    const ErrorCode code = code_of(error);
-    job_over({.reason = fmt::format("node {}: {}", options_.self.value, exception_text(error)),
-              .code = code == ErrorCode::invalid_input ? ErrorCode::job_failed : code});
+    fail(error);
   }
   out_.clear();
+}
+
+// invalid_input is the default code of an Error, but here the input is not the user's.
+void Node::fail(const std::exception& error) noexcept {
+  const ErrorCode code = code_of(error);
+  job_over({.reason = fmt::format("node {}: {}", options_.self.value, exception_text(error)),
+            .code = code == ErrorCode::invalid_input ? ErrorCode::job_failed : code});
 }
 
 void Node::apply_effects() {
@@ -407,7 +420,7 @@ void Node::post(WorkerThread& worker_thread, Call& call) {
   // If the lock is taken, its holder will find the call before it stops running the loop.
   if (!loop_lock_.try_lock()) return;
   now_ = poller_.now();
-  take_calls();
+  use_links([this] { take_calls(); });
   // Close the gate before the request is sent, so that a quick answer does not wake the loop's
   // thread.
   if (!driver_ && links_.backlog() > 0) poller_.open_gate(false);
@@ -494,16 +507,19 @@ void Node::sleep(Duration time) {
 // --- shutdown --------------------------------------------------------------------------------
 
 void Node::shut_down() {
-  links_.leave(result_.reason.empty() ? "its job is over" : result_.reason);
+  use_links([this] { links_.leave(result_.reason.empty() ? "its job is over" : result_.reason); });
   const Instant deadline = poller_.now() + milliseconds(options_.flush_ms);
-  while (live_workers_ > 0 || (!links_.all_closed() && poller_.now() < deadline)) {
+  while (live_workers_ > 0 ||
+         (!have_links_failed_ && !links_.all_closed() && poller_.now() < deadline)) {
     loop_lock_.unlock();
     poller_.wait_at_gate(20);
     loop_lock_.lock();
     poll_events();
-    links_.continue_reading(now_);
-    links_.flush();
-    links_.remove_broken_connections(now_);
+    use_links([this] {
+      links_.continue_reading(now_);
+      links_.flush();
+      links_.remove_broken_connections(now_);
+    });
   }
   publish_stats();
   loop_lock_.unlock();

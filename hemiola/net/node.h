@@ -133,6 +133,10 @@ class Node final : private LinkSink {
   void take_external_events();
   bool halted() const { return over_ || stopping_workers_; }
   void job_over(JobOver how);
+  void fail(const std::exception& error) noexcept;
+  // No exception may leave the loop, whose lock would stay held. One from the links, as for lack of
+  // memory, ends the job. They may then have lost a part of a message, and are not used again.
+  void use_links(const auto& work) noexcept;
   void process();                 // does all work that is pending, by repeating process_once()
   void process_once(bool& more);  // sets `more` if it should be called again
   // Returns true if it has handled any.
@@ -170,6 +174,7 @@ class Node final : private LinkSink {
   uint64_t timers_made_ = 0;  // the next Timer::order
   Instant armed_;             // when the poller's timer will fire
   bool timer_due_ = false;    // the poller's timer has fired, and fire_timers() has yet to run
+  bool have_links_failed_ = false;
   // Calls taken from posted_, in order; those before taken_first_ are handled.
   std::vector<Call*> taken_;
   size_t taken_first_ = 0;

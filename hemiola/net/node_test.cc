@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <latch>
@@ -11,6 +12,7 @@
 #include "hemiola/core/random.h"
 #include "hemiola/net/toy.h"
 #include "hemiola/unstable/core/check.h"
+#include "hemiola/unstable/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {
@@ -218,6 +220,29 @@ TEST(Node, Stop_releases_waiting_and_sleeping_workers) {
     const auto& ends = nodes.join();
     EXPECT_FALSE(ends[0].ok);
     EXPECT_EQ(ends[0].reason, interrupt ? "interrupted" : "enough");
+  }
+}
+
+// The links log a stranger, and the log runs out of memory in their place.
+TEST(Node, An_exception_in_the_links_ends_the_job_whichever_thread_runs_the_loop) {
+  for (const bool worker_runs_loop : {false, true}) {
+    std::latch has_started(1);
+    const auto work = [&](WorkerPort& port) {
+      has_started.count_down();
+      if (!worker_runs_loop) return port.sleep(seconds(1000));
+      for (ToyEcho::Echo echo;;) port.call(echo);
+    };
+    ToyNodes nodes(1, Transport::unix_sockets, 1, work, [](NodeOptions& options) {
+      options.log = [](Level, std::string_view line) {
+        if (line.starts_with("refused")) throw std::bad_alloc();
+      };
+    });
+    nodes.start();
+    has_started.wait();
+    const Fd stranger = start_connect(resolve(Address::parse(nodes.addresses[0]))[0]);
+    const std::string noise(1000, 'x');
+    ASSERT_GT(::write(stranger.get(), noise.data(), noise.size()), 0);
+    EXPECT_EQ(nodes.join()[0].reason, std::string("node 0: ") + kOutOfMemory);
   }
 }
 
