@@ -26,6 +26,7 @@ namespace {
 
 // For what no descriptor announces: the size of the window, and a reader that has caught up.
 constexpr int kPumpIdleMs = 500, kPumpEndingMs = 2;
+constexpr size_t kPumpedAtOnce = 64 << 10;
 
 bool can_block(int fd) {
   struct stat file{};
@@ -73,6 +74,8 @@ class Pump {
 
   // The owner sends a byte when it ends, gets one back if the reader catches up, and then closes.
   [[noreturn]] void run() {
+    // The thread may take the last memory, and a pump must still pass on the news of that.
+    queue_.reserve(kPumpedAtOnce), writing_.reserve(kPumpedAtOnce);
     std::thread([this] { write_for_ever(); }).detach();
     ::send(ends_.control, "!", 1, MSG_NOSIGNAL);  // only now, because a thread may fail to start
     ::fcntl(ends_.from, F_SETFL, O_NONBLOCK);
@@ -81,7 +84,7 @@ class Pump {
     for (bool owes_answer = false;;) {
       ::poll(fds, 2, owes_answer || input.fd < 0 ? kPumpEndingMs : kPumpIdleMs);
       copy_window_size(ends_.to, ends_.from);
-      char bytes[64 << 10];
+      char bytes[kPumpedAtOnce];
       const ssize_t got = ::read(ends_.from, bytes, sizeof bytes);
       if (got == 0 || (got < 0 && errno != EAGAIN)) input.fd = -1;
       std::unique_lock lock(mutex_);
@@ -129,7 +132,7 @@ class Pump {
       changed_.wait(lock, [this] { return !queue_.empty(); });
       const uint64_t missed = std::exchange(missed_, 0);
       const size_t end = queue_.find('\n', missed > 0 ? 0 : limit_ / 256);
-      writing_ = queue_.substr(0, std::min(end, queue_.size() - 1) + 1);
+      writing_.assign(queue_, 0, std::min(end, queue_.size() - 1) + 1);
       queue_.erase(0, writing_.size());
       lock.unlock();
       const bool has_written = write_all(ends_.to, writing_);

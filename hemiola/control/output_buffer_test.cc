@@ -3,7 +3,9 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <pthread.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 
 #include <fstream>
@@ -105,6 +107,41 @@ TEST_P(OutputBuffers, What_does_not_fit_is_in_the_log_and_a_line_says_so) {
   std::set<size_t> all(numbers.begin(), numbers.end());
   all.insert(logged.begin(), logged.end());
   EXPECT_EQ(all.size(), kPrintedLines);
+}
+
+TEST(OutputBuffer, A_line_arrives_if_the_thread_of_the_pump_takes_the_last_address_space) {
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+  GTEST_SKIP() << "a sanitizer cannot run under such a limit";
+#endif
+  const std::string line = std::string(200, 'x') + "\n";
+  const auto page = static_cast<size_t>(::getpagesize());
+  pthread_attr_t defaults;
+  size_t stack = 0;
+  ::pthread_attr_init(&defaults);
+  ::pthread_attr_getstacksize(&defaults, &stack);
+  for (size_t spare_pages = 0; spare_pages < 100; ++spare_pages) {
+    int ends[2] = {-1, -1};
+    ASSERT_EQ(::pipe(ends), 0);
+    std::fflush(nullptr);
+    const pid_t child = ::fork();
+    if (child == 0) {
+      for (const int fd : {STDOUT_FILENO, STDERR_FILENO}) ::dup2(ends[1], fd);
+      size_t pages = 0;
+      std::ifstream("/proc/self/statm") >> pages;
+      const rlimit limit{(pages + spare_pages) * page + stack, RLIM_INFINITY};
+      ::setrlimit(RLIMIT_AS, &limit);
+      {
+        const OutputBuffer buffer({});
+        write_all(STDERR_FILENO, line);
+      }
+      ::_exit(0);
+    }
+    ::close(ends[1]);
+    const net::Fd reader(ends[0]);
+    char bytes[300];
+    EXPECT_EQ(::read(reader.get(), bytes, sizeof bytes), std::ssize(line)) << spare_pages;
+    ::waitpid(child, nullptr, 0);
+  }
 }
 
 TEST_P(OutputBuffers, A_reader_that_has_gone_ends_no_writer) {
