@@ -24,6 +24,7 @@
 #include "hemiola/control/run_identity.h"
 #include "hemiola/control/scheduler.h"
 #include "hemiola/control/secret.h"
+#include "hemiola/control/supervisor_link.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/control/user_command.h"
 #include "hemiola/unstable/core/text/failure_text.h"
@@ -551,7 +552,7 @@ class Agent {
     const uint32_t rank = local_ranks_ ? local_ranks_->of_slot(slot) : slot;
     NodeCommand command{options_.command,
                         {{kAgentVariable, request_socket_},
-                         {"HEMIOLA_NODE", std::to_string(startup.place.self.value)},
+                         {kNodeVariable, std::to_string(startup.place.self.value)},
                          {kNodesVariable, std::to_string(startup.nodes)},
                          {"HEMIOLA_RESTARTS", std::to_string(startup.restarts)},
                          {"HEMIOLA_DEVICE_NOTE", fmt::format("{}/devices{}", folder_.path(), rank)},
@@ -631,12 +632,17 @@ class Agent {
     std::istringstream words(request.text);
     std::string verb, rest;
     uint32_t node = 0;
-    if (words >> verb && verb == "link") words >> node;
+    if (words >> verb && (verb == "link" || verb == "alone")) words >> node;
     std::getline(words >> std::ws, rest, '\0');
     if (verb == "link") gateway_.open_link(std::move(request.asker), node, rest, now_);
     if (verb == "deliver") workspace_->deliver(rest, std::move(request.asker));
     if (verb == "follow") workspace_->follow(rest, std::move(request.asker));
     if (verb == "withdraw") workspace_->withdraw(rest);
+    for (auto& [instance, child] : children_) {
+      if (verb == "alone" && child.state.running && child.state.node == node &&
+          child.process->refuses_descendant())
+        send_on_control(request.asker.get(), "no", 2);
+    }
     return true;
   }
 

@@ -9,13 +9,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 
+#include "hemiola/control/scheduler.h"
 #include "hemiola/control/supervisor_link.h"
 #include "hemiola/unstable/core/text/failure_text.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {
@@ -36,6 +39,14 @@ void prepare_user_program() {
   ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
 }
 
+uint32_t max_nodes_of(const StartupMessage& startup) {
+  uint32_t limit = 0;
+  for (const NamedSetting& setting : startup.settings) {
+    if (setting.key == "cluster.max_nodes") parse_all(setting.text, limit);
+  }
+  return std::max(startup.nodes, limit);
+}
+
 }  // namespace
 
 void exec_words(std::vector<std::string> words) {
@@ -51,7 +62,8 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
              .user_program = startup.user_program,
              .joins_later = startup.place.joins_later,
              .precedes_job = startup.place.precedes_job},
-      has_own_group_(startup.user_program || !startup.place.on_one_machine) {
+      has_own_group_(startup.user_program || !startup.place.on_one_machine),
+      may_have_peers_(max_nodes_of(startup) > 1) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
   control_ = net::Fd(ends[0]);
@@ -135,6 +147,9 @@ ProcessState NodeProcess::state() const {
   state.report = reports_.so_far();
   state.report.last_work = state_.report.last_work;
   state.suspended = is_suspended();
+  if (has_refused_descendant_ && !state.report.joined &&
+      (state.ending() == Ending::never_joined || state.ending() == Ending::crashed))
+    state.report.outcome = node_outcome(Error(kTrainsInChild));
   return state;
 }
 
@@ -175,6 +190,11 @@ void NodeProcess::interrupt(int signal) {
   if (!state_.user_program || (reports_.so_far().joined && !reports_.so_far().outcome)) return;
   state_.got_signal = true;
   if (::kill(-state_.pid, signal) != 0) ::kill(state_.pid, signal);
+}
+
+bool NodeProcess::refuses_descendant() {
+  read_reports();
+  return has_refused_descendant_ = may_have_peers_ && !reports_.so_far().joined;
 }
 
 void NodeProcess::kill() {

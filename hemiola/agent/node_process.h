@@ -48,6 +48,10 @@ class NodeProcess {
   // Asks the node to end the job. A user program that is not in the job reads no requests, so it is
   // also sent `signal`.
   void interrupt(int signal);
+  // A descendant that has no place in the job wants to train. Returns false if it may, because the
+  // job has only one node or this process has joined it. Otherwise an end without joining is a
+  // failure.
+  bool refuses_descendant();
   // Kills the process and waits for it.
   void kill();
 
@@ -63,7 +67,8 @@ class NodeProcess {
   net::Fd pidfd_;
   NodeReports reports_;
   WorkNotes notes_;
-  const bool has_own_group_;
+  const bool has_own_group_, may_have_peers_;
+  bool has_refused_descendant_ = false;
   bool may_report_ = false;  // the other end of the control connection is open
 };
 

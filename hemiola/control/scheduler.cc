@@ -1,11 +1,15 @@
 #include "hemiola/control/scheduler.h"
 
 #include <fmt/format.h>
+#include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <sstream>
 
+#include "hemiola/net/socket.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/core/text/number_text.h"
@@ -148,6 +152,17 @@ std::string claim_of(const SchedulerTask& task) {
   return fmt::format("{} says rank {} of {}", task.scheduler, task.rank, task.size);
 }
 
+bool agent_refuses(const std::string& address, const std::string& request) {
+  const net::Fd agent = net::start_connect(net::unix_address(address));
+  if (!agent) return false;  // the job is over
+  ::send(agent.get(), request.data(), request.size(), MSG_NOSIGNAL);
+  ::shutdown(agent.get(), SHUT_WR);
+  for (pollfd answer{agent.get(), POLLIN, 0}; ::poll(&answer, 1, -1) < 0 && errno == EINTR;) {
+  }
+  char byte = 0;
+  return ::recv(agent.get(), &byte, 1, 0) > 0;
+}
+
 }  // namespace
 
 Environment environment() {
@@ -182,13 +197,12 @@ std::optional<SchedulerTask> find_task(const Environment& environment) {
 }
 
 void refuse_descendant_of_node(const Environment& environment) {
-  const auto size = environment.find(kNodesVariable);
-  if (environment.contains(kAgentVariable) && size != environment.end() && size->second != "1") {
-    throw Error(
-        "this process descends from a node of `hemiola run`, but has not inherited its place in "
-        "the job; let the programs in between keep the descriptor in HEMIOLA_CONTROL_FD open, or "
-        "unset HEMIOLA_NODES to train alone");
-  }
+  const VariableReader in(environment, "hemiola run");
+  if (!in.has(kAgentVariable) || !in.has(kNodesVariable)) return;
+  if (agent_refuses(in.text(kAgentVariable),
+                    fmt::format("alone {}", in.number_or(kNodeVariable, 0))) ||
+      in.text(kNodesVariable) != "1")
+    throw Error(kTrainsInChild);
 }
 
 void refuse_several_tasks(const Environment& environment) {

@@ -8,12 +8,20 @@
 namespace hemiola {
 
 // Names the socket at which a node may ask its agent to "deliver", "follow" or "withdraw" a path
-// (agent/workspace.h), or for a link. A request ends when the node stops sending.
+// (agent/workspace.h), or for a link. A descendant of a node asks there whether it may train
+// "alone", and any answer is a refusal. A request ends when its sender stops sending.
 inline constexpr const char* kAgentVariable = "HEMIOLA_AGENT";
+inline constexpr const char* kNodeVariable = "HEMIOLA_NODE";
 // How many nodes the job had at its start.
 inline constexpr const char* kNodesVariable = "HEMIOLA_NODES";
 
-// For a process without an agent. They throw Error if it is one of several, because each would
+inline constexpr const char* kTrainsInChild =
+    "the command trains in a child process that has not inherited its node's place in the job, so "
+    "each node would train a model of its own; give `hemiola run` the training script itself, keep "
+    "the descriptor in HEMIOLA_CONTROL_FD open for the child, or unset HEMIOLA_NODES for a child "
+    "that is meant to train alone";
+
+// For a process without an agent. They throw Error if it may be one of several, because each would
 // train a model of its own.
 void refuse_descendant_of_node(const Environment& environment);
 void refuse_several_tasks(const Environment& environment);

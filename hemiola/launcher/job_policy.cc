@@ -95,12 +95,13 @@ JobPolicy::Actions JobPolicy::update(std::span<const ProcessState> processes,
 
   const bool is_overdue =
       never_joined_ > 0 || has_lasted(nodes_[0].since.started, kJoinWarningTime, now);
-  if (is_overdue && options_.nodes > 1 && std::exchange(may_warn_of_no_join_, false)) {
+  const bool may_have_peers = options_.nodes > 1 || options_.survives;
+  if (is_overdue && may_have_peers && std::exchange(may_warn_of_no_join_, false)) {
     actions.notices.push_back(
         never_joined_ > 0
-            ? fmt::format("warning: the program has not joined the job, so its {} processes work "
+            ? fmt::format("warning: the program has not joined the job, so its processes work "
                           "separately; to train one model, {}",
-                          options_.nodes, kHowToJoin)
+                          kHowToJoin)
             : fmt::format("the program has not joined the job after {}; unless it is still "
                           "loading, {}",
                           human_seconds(kJoinWarningTime.seconds()), kHowToJoin));
