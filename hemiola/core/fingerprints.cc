@@ -42,16 +42,22 @@ Fingerprint fingerprint_of_sums(bool are_float32) {
   return {Fingerprint::Kind::precision, "the precision of its sums", are_float32};
 }
 
-const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints& reference) {
+std::vector<size_t> differences(const Fingerprints& own, const Fingerprints& reference) {
   std::map<std::string_view, std::deque<const Fingerprint*>> by_name;
   for (const Fingerprint& theirs : reference) by_name[theirs.name].push_back(&theirs);
-  for (const Fingerprint& ours : own) {
-    auto& theirs = by_name[ours.name];
+  std::vector<size_t> found;
+  for (size_t i = 0; i < own.size(); ++i) {
+    auto& theirs = by_name[own[i].name];
     if (theirs.empty()) continue;
-    if (!match(ours, *theirs.front())) return &ours;
+    if (!match(own[i], *theirs.front())) found.push_back(i);
     theirs.pop_front();
   }
-  return nullptr;
+  return found;
+}
+
+const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints& reference) {
+  const auto found = differences(own, reference);
+  return found.empty() ? nullptr : &own[found[0]];
 }
 
 std::string difference_text(const Fingerprint& own, const std::string& who,

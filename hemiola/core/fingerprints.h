@@ -18,7 +18,9 @@ inline auto fields_of(Fingerprint& f) {
   return std::tie(f.kind, f.name, f.hash, f.values, f.tolerance);
 }
 
-// The first of `own` that contradicts the reference, or null.
+// The indices of those of `own` that contradict the reference.
+std::vector<size_t> differences(const Fingerprints& own, const Fingerprints& reference);
+// The first of them, or null.
 const Fingerprint* first_difference(const Fingerprints& own, const Fingerprints& reference);
 
 // `who` has `own`, and `other` has the reference. The sentence ends with the likely cause.

@@ -164,6 +164,13 @@ void Run::state(const std::string& name, std::function<std::string()> save,
   worker_.variables.add(name, {std::move(save), std::move(load)});
 }
 
+void Run::compare_state(std::function<std::vector<Fingerprint>(uint64_t steps)> fingerprints) {
+  if (worker_.slot.was_used())
+    throw Error("call compare_state() before any loop or collective operation");
+  if (worker_.config.max_nodes() > 1)
+    worker_.state_comparison.fingerprints_of_state = std::move(fingerprints);
+}
+
 void Run::state_in_place(const std::string& name, std::span<std::byte> bytes) {
   const auto variable = runtime::Variables::in_place(name, bytes);
   state(name, variable.save, variable.load);

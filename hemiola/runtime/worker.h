@@ -64,15 +64,17 @@ class Worker {
 
   WorkerModel model{config, id, declared, slot, variables};
   ProgramModel program{model.borrowed, variables};
-  Arrivals arrivals{position, program, model.borrowed};
+  StateComparison state_comparison;
+  Arrivals arrivals{position, program, model.borrowed, state_comparison};
   LocalSteps local{records};
 
   CheckpointWriter checkpoints{config, declared, position, records, model.borrowed, program};
   ResultWriter results{config,  declared,       variables,   position,
                        records, model.borrowed, checkpoints, display};
-  Operations operations{id, slot, position, model, program, arrivals, local, checkpoints};
+  Operations operations{id,       slot,  position,    model,           program,
+                        arrivals, local, checkpoints, state_comparison};
   Boundaries boundaries{slot,    meter,      position,    records, model,
-                        program, operations, checkpoints, results};
+                        program, operations, checkpoints, results, state_comparison};
 
   SameJob same_job{setup, declared, slot, position, operations, boundaries};
 

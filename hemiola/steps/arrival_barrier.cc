@@ -80,6 +80,7 @@ std::optional<ArrivalBarrier::Mismatch> ArrivalBarrier::on_arrival(NodeId node,
   if (arrival.model) {
     models_[node] = *arrival.model;
     rests_[node] = arrival.rest;
+    if (arrival.registered_state != 0) registered_states_.insert(arrival.registered_state);
   }
   repair_ = std::max(repair_, arrival.repair);
   can_afford_repair_ = can_afford_repair_ && arrival.can_afford_repair;
@@ -105,6 +106,7 @@ void ArrivalBarrier::request_transfer(NodeId donor, Instant now, Outbox& out) {
 
 std::optional<NodeId> ArrivalBarrier::compare_models(Outbox& out) {
   if (models_.empty()) return std::nullopt;
+  answer_.states_differ = registered_states_.size() > 1 && models_.size() == jury_.nodes();
   for (const auto& [node, model] : models_) hashes_[node] = hash_of_state(model, rests_.at(node));
   // Before the first step, models differ simply because their initial values were random. The
   // first node then wins, because it may be the only one that has loaded pretrained weights.
@@ -170,6 +172,7 @@ void ArrivalBarrier::end() {
   arrived_.clear();
   models_.clear();
   hashes_.clear();
+  registered_states_.clear();
   repair_ = Repair::none;
   can_afford_repair_ = true;
   answer_ = {};

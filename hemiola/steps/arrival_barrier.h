@@ -91,6 +91,7 @@ class ArrivalBarrier {
   ResultDigests models_;
   std::map<NodeId, RestOfState> rests_;
   std::map<NodeId, uint64_t> hashes_;  // of the whole states
+  std::set<uint32_t> registered_states_;
   Repair repair_ = Repair::none;
   bool can_afford_repair_ = true;
   Proceed answer_;

@@ -95,6 +95,7 @@ struct Arrival {
 
   std::optional<ResultDigest> model = {};  // of its weights, if the nodes compare their models here
   RestOfState rest = {};
+  uint32_t registered_state = 0;  // its hash, or 0 (runtime/worker/state_comparison.h)
   Repair repair = Repair::none;
   bool can_afford_repair = false;  // see Tuning::repair_budget
   bool promises_equal_bits = false;
@@ -105,7 +106,8 @@ struct Arrival {
   bool is_step() const { return micro_batches > 0; }
   auto fields() {
     return std::tie(operations_done, steps_done, micro_batches, model, rest.hash, rest.norms,
-                    repair, can_afford_repair, promises_equal_bits, wants_pause, loop);
+                    repair, can_afford_repair, promises_equal_bits, wants_pause, loop,
+                    registered_state);
   }
 };
 
@@ -115,8 +117,9 @@ struct Proceed {
   // At this step. The programs then keep their copies of the state, and compare their models again
   // at the next.
   bool has_late_members = false;
+  bool states_differ = false;  // then all programs get this answer, and compare them
 
-  auto fields() { return std::tie(time_of_transfers, has_late_members); }
+  auto fields() { return std::tie(time_of_transfers, has_late_members, states_differ); }
 };
 
 // Kind::replay_time, late member -> leader.

@@ -126,6 +126,10 @@ class Run {
   // The same for any object, which `save` turns into bytes. `save` must not throw.
   void state(const std::string& name, std::function<std::string()> save,
              std::function<void(std::string_view)> load);
+  // A declaration that makes the nodes compare their state, with one warning for each object that
+  // differs. `fingerprints` describes it at some of the boundaries, given the steps so far, with
+  // names such as "best" and "best[loss]" for the object "best".
+  void compare_state(std::function<std::vector<Fingerprint>(uint64_t steps)> fingerprints);
 
   // Like the methods of Table, but for several tables in one round trip. No table may occur twice,
   // and the results are in the order of `parts`. If push() rejects one part, it pushes none.

@@ -133,6 +133,7 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("admits_nodes", [](Self self) { return self.call(std::mem_fn(&Run::admits_nodes)); })
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
+      .def("compare_state", &PythonWorker::compare_state)
       .def("replica", &PythonWorker::replica)
       .def("require_same", require_same)
       .def("history", history_of);

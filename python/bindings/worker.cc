@@ -114,6 +114,22 @@ void PythonWorker::state(const std::string& name, nb::object save, nb::object lo
   call_for_effect([&](Run& run) { run.state(name, to_bytes, from_bytes); });
 }
 
+void PythonWorker::compare_state(nb::object fingerprints) {
+  const auto take = [this, function = keep(std::move(fingerprints))](uint64_t steps) {
+    return call_back([&] {
+      std::vector<Fingerprint> all;
+      for (const nb::handle one : function(steps)) {
+        all.push_back({.name = nb::cast<std::string>(one[0]),
+                       .hash = nb::cast<uint64_t>(one[1]),
+                       .values = nb::cast<std::vector<double>>(one[2]),
+                       .tolerance = nb::cast<double>(one[3])});
+      }
+      return all;
+    });
+  };
+  call_for_effect([&](Run& run) { run.compare_state(take); });
+}
+
 void PythonWorker::once(nb::handle function) {
   const auto action = [&] {
     const auto disk_error = call_back([&] { return nb::cast<std::string>(function()); });

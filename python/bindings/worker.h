@@ -135,6 +135,8 @@ class PythonWorker {
   void leave(uint64_t loop);
 
   void state(const std::string& name, nb::object save, nb::object load);
+  // As Run::compare_state(). `fingerprints` returns a list of (name, hash, values, tolerance).
+  void compare_state(nb::object fingerprints);
   // `function` returns an error message if it has found the disk full, or else an empty string.
   void once(nb::handle function);
   // As Run::replica(). The array's memory is held until close().

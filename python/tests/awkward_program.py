@@ -69,7 +69,9 @@ def main(shared):
     torch.use_deterministic_algorithms((shared / "deterministic").exists())
     model, examples = make_model(), make_examples()
     optimizer = torch.optim.AdamW([p for p in model.parameters() if p.requires_grad], 1e-3)
-    run = hemiola.torch.join(model, optimizer)
+    average = torch.optim.swa_utils.AveragedModel(model["head"])
+    run = hemiola.torch.join(model, optimizer, state=[average])
+    last = run.state("last", {"loss": 0.0})
     loader = run.loader(examples, batch_size=8, micro_batch_size=1, collate_fn=lambda one: one[0])
     for epoch in run.epochs():
         for step in loader:
@@ -80,8 +82,11 @@ def main(shared):
                 (loss * {"loss": 1.5, "nan": torch.nan, "huge": 1e12}.get(fault, 1)).backward()
                 step.record(loss)
             optimizer.step()
+            average.update_parameters(model["head"])
             if fault == "weight" and step.number % STEPS == 8:
                 model["body"][2].weight.data[3, 5] = 100
+        with torch.no_grad():  # with each node's own kernels
+            last["loss"] = sum(loss_of(model, one).item() for one in examples[1:9])
         if epoch % 4 == 0:
             run.once(lambda: time.sleep(EVALUATION_S))
         with open(shared / f"epochs-{socket.gethostname()}", "a") as file:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from device import fake_cuda
 from fleets import Fleet, exit_codes
-from jobs import Job
+from jobs import STATE_DIFFERS, Job
 from network import Network
 
 PROGRAM = Path(__file__).with_name("awkward_program.py")
@@ -82,6 +82,7 @@ def test_it_finishes_through_a_kill_and_an_edit_with_nobody_refused(network, fle
     assert summary["survived"]["nodes_lost"] == 1
     assert not {"faulty", "refused"} & summary.keys()
     assert is_deterministic or "other_bits" not in summary
+    assert STATE_DIFFERS not in Path("launcher.log").read_text()
 
 
 def test_each_harmful_fault_still_gets_its_machine_named_and_left_out(network, fleet):

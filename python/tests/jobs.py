@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 
 TIMEOUT_S = 240  # only a guard against hangs
+STATE_DIFFERS = "the registered state"  # no test's job may get this warning by accident
 _numbers = itertools.count(1)
 
 
@@ -101,10 +102,12 @@ class Job:
         """Sends a signal to the whole process group, as a terminal does."""
         os.killpg(self.process.pid, number)
 
-    def wait(self):
+    def wait(self, state_may_differ=False):
         """Returns the exit code. The output is printed, so that a failing test shows it."""
         try:
-            return self.process.wait(TIMEOUT_S)
+            code = self.process.wait(TIMEOUT_S)
+            assert state_may_differ or STATE_DIFFERS not in self.output
+            return code
         finally:
             self.process.kill()
             print(self.output)

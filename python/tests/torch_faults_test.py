@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from conftest import COMMAND, wait_until
-from jobs import Job, write_script
+from jobs import STATE_DIFFERS, Job, write_script
 
 sys.path.append(str(Path(__file__).parents[2] / "tests/support"))
 from namespaces import host_options, three_machines  # noqa: E402
@@ -80,6 +80,7 @@ def test_five_workers_with_kills_a_freeze_and_joins_match_a_single_process(alone
     assert events("nodes_changed")[-1]["nodes_joined"] >= 3
     assert outcome() == (*alone, 5)
     assert output.count("not bitwise reproducible") == 1  # because of node 1
+    assert STATE_DIFFERS not in output
 
 
 def test_two_workers_that_restart_from_a_checkpoint_match_a_single_process(alone):

@@ -150,6 +150,7 @@ class FaultyJob {
     return "the job has not finished: " + outcome.stuck_reason + outcome.over.reason;
   }
 
+  const std::vector<std::string>& state_warnings() const { return state_warnings_; }
   const std::list<Process>& processes() const { return processes_; }
   const std::vector<Conviction>& convictions_in_summary() const { return convictions_; }
   const std::optional<OtherBits>& other_bits_in_summary() const { return other_bits_; }
@@ -195,6 +196,9 @@ class FaultyJob {
             .output = {.quiet = true, .log = nullptr},
             .listener =
                 [this](const RunEvent& event) {
+                  const auto* line = std::get_if<LogMessage>(&event);
+                  if (line && line->text.contains("the registered state"))
+                    state_warnings_.push_back(line->text);
                   const auto* end = std::get_if<RunFinished>(&event);
                   if (!end) return;
                   was_stopped_ |= end->ended_early;
@@ -360,6 +364,7 @@ class FaultyJob {
   SimulatedMemory::Segments segments_;
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
+  std::vector<std::string> state_warnings_;
   std::vector<Conviction> convictions_;
   std::optional<OtherBits> other_bits_;
   std::list<Process> processes_;

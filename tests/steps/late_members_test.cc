@@ -50,6 +50,25 @@ TEST(LateMembers, Nobody_waits_for_the_state_unless_the_newcomer_falls_too_far_b
   EXPECT_GT(longest_step_of_join(job_with_newcomer(0)), kTransfer);
 }
 
+TEST(LateMembers, Nor_do_nodes_wait_for_one_to_compare_their_state) {
+  FleetJob job = job_with_newcomer();
+  job.declare = [](hemiola::Run& run) {
+    run.compare_state([&run](uint64_t) {
+      return std::vector<Fingerprint>{{.name = "a", .values = {0.01 * run.id()}, .tolerance = 1}};
+    });
+  };
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+    fleet.measure(0, 18);  // so that the member is late at the comparison after 32 steps
+    admit_newcomer(fleet);
+    EXPECT_LT(fleet.hashes.size(), 32u);
+    while (fleet.hashes.size() < 34) {
+      fleet.measure(0, 1);
+      EXPECT_LT(fleet.longest_step(), 1.5 * kStep);
+    }
+    EXPECT_EQ(fleet.computed_by(kNewcomer), 0u);
+  });
+}
+
 TEST(LateMembers, One_that_has_the_state_continues_alone) {
   FleetJob job = job_with_newcomer();
   bool is_loading = false;

@@ -290,6 +290,32 @@ TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
   EXPECT_GT(tally.joins, all_seeds.size() / 2);
 }
 
+// The hashes differ in both cases, so the nodes exchange their fingerprints whenever they can.
+TEST(StepFaults, State_that_differs_by_more_than_rounding_gets_one_warning_and_changes_no_bit) {
+  const Observations exact = train_alone(with_long_epochs(1));
+  for (const double spread : {0.01, 1.0}) {
+    const Seeds all_seeds = seeds(60, 3'000);
+    Tally tally;
+    uint64_t warned_once = 0;
+    for (const uint64_t seed : all_seeds) {
+      SCOPED_TRACE(replay(seed));
+      const bool is_local = seed % 3 == 0;
+      Training training = is_local ? local_training(seed) : with_long_epochs(1);
+      training.spread_of_state = spread;
+      FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, training);
+      if (!is_local) job.with_slow_loading().with_machines();
+      ASSERT_EQ(job.run(is_local ? Observations{} : exact, tally), "");
+      for (const std::string& warning : job.state_warnings())
+        ASSERT_TRUE(spread == 1 && warning.contains("`own`")) << warning;
+      warned_once += job.state_warnings().size() == 1;
+    }
+    if (all_seeds.size() < 60) continue;
+    EXPECT_GT(tally.replayed_steps, all_seeds.size());
+    // A node may be alone from the start, or the leader may fail just as it warns.
+    EXPECT_GE(warned_once, spread == 1 ? all_seeds.size() * 9 / 10 : 0);
+  }
+}
+
 TEST(LocalStepFaults, A_leader_that_forgets_the_plans_of_its_predecessor_is_caught) {
   Tally tally;
   bool is_caught = false;

@@ -118,6 +118,13 @@ class Trainer {
   Trainer(Run& run, const Training& training, Observations& seen)
       : run_(run), training_(training), seen_(seen), exact_(run.exact_steps(declaration())) {
     run.state("best", best_);
+    if (const auto spread = training.spread_of_state) {
+      run.compare_state([this, spread](uint64_t steps) {
+        return std::vector<Fingerprint>{
+            {.name = "common", .hash = mix(steps, std::bit_cast<uint32_t>(model_.learning_rate))},
+            {.name = "own", .values = {*spread * run_.id()}, .tolerance = 0.1}};
+      });
+    }
     if (training.has_tables) tables_.emplace(run);
     if (training.device_seed == 0) return;
     device_ = std::make_shared<SimulatedDevice>(declaration().tensors, training.device_seed,

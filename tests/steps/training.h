@@ -52,6 +52,8 @@ struct Training {
   bool lends_state = false, saves_old_state = false;
   // It also trains three tables: a dense one, a sparse one, and one whose rows come and go.
   bool has_tables = false;
+  // If set, the nodes compare their state, with a value that is this much larger on each next one.
+  std::optional<double> spread_of_state = {};
 };
 
 // What one process has seen while its model was up to date. That of a joining process is not, until

@@ -154,6 +154,7 @@ void UnequalFleet::train(Run& run, size_t machine) {
            },
        .hash = [&] { return hash_bytes(std::as_bytes(std::span(weights).first(kChanging))); },
        .averaged = {weights}});
+  job_.declare(run);
   for (const uint64_t step : exact.steps(UINT32_MAX)) {
     const bool ends_epoch = job_.epoch_steps > 0 && (step + 1) % job_.epoch_steps == 0;
     for (const uint32_t index : exact.micro_batches(ends_epoch ? 1 : job_.micro_batches)) {

@@ -48,6 +48,7 @@ struct FleetJob {
   std::function<void(Run&, size_t machine, FleetWork)> before_work = [](Run&, size_t, FleetWork) {};
   ClusterSabotage sabotage = ClusterSabotage::none;
   bool is_verbose = false;
+  std::function<void(Run&)> declare = [](Run&) {};  // in a job with steps
 };
 
 class UnequalFleet {

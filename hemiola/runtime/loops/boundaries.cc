@@ -69,6 +69,7 @@ void Boundaries::before_write() {
 void Boundaries::arrive(bool continues_loop) {
   position_.arrive();
   program_.load(continues_loop);
+  steps_at_arrival_ = program_.steps_done();
   after_mark();
   model_.load();
   meter_.set_loading(false);
@@ -97,6 +98,7 @@ void Boundaries::arrive_between_epochs() {
 void Boundaries::mark(Position::Epoch epoch) {
   position_.mark_epoch(std::move(epoch));
   after_mark();
+  take_fingerprints();
 }
 
 void Boundaries::mark(Position::InnerLoop loop) {
@@ -104,8 +106,20 @@ void Boundaries::mark(Position::InnerLoop loop) {
     steps_at_mark_ = 0;
     return;
   }
+  // A garbage collector may end a loop that the program has left, at another point on each node.
+  const bool is_compared =
+      !loop.has_ended() && (!program_.exists() || loop.step == loop.count ||
+                            program_.steps_done() % program_.declared().check_every == 0);
   position_.mark_loop(std::move(loop));
   after_mark();
+  if (is_compared) take_fingerprints();
+}
+
+// Before a process's first step, its state may have random initial values that the leader's will
+// replace, or may be a snapshot from within that step.
+void Boundaries::take_fingerprints() {
+  if (!program_.exists() || program_.steps_done() > steps_at_arrival_)
+    state_.take_fingerprints(program_.steps_done());
 }
 
 void Boundaries::mark_blocks(std::vector<double> result) {

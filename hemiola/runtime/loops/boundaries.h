@@ -22,7 +22,8 @@ class Boundaries {
  public:
   Boundaries(WorkerSlot& slot, MeteredWorker& meter, PositionTracker& position,
              const EpochRecords& records, WorkerModel& model, ProgramModel& program,
-             Operations& operations, CheckpointWriter& checkpoints, ResultWriter& results)
+             Operations& operations, CheckpointWriter& checkpoints, ResultWriter& results,
+             StateComparison& state)
       : slot_(slot),
         meter_(meter),
         position_(position),
@@ -31,7 +32,8 @@ class Boundaries {
         program_(program),
         operations_(operations),
         checkpoints_(checkpoints),
-        results_(results) {}
+        results_(results),
+        state_(state) {}
 
   // In the program's first call: fetches the snapshot, if there is one.
   void start();
@@ -88,6 +90,7 @@ class Boundaries {
  private:
   void arrive(bool continues_loop);
   void after_mark();
+  void take_fingerprints();
   void pause();
   // Returns true if the pass must be closed before the nodes are admitted.
   bool pause(WorkerGeneration& generation, bool may_admit, bool allows_late_members);
@@ -104,6 +107,7 @@ class Boundaries {
   Operations& operations_;
   CheckpointWriter& checkpoints_;
   ResultWriter& results_;
+  StateComparison& state_;
 
   struct Break {
     std::function<void()> on_settled;
@@ -112,7 +116,8 @@ class Boundaries {
   std::optional<Break> break_;
   bool writes_checkpoints_ = false, joins_late_ = false;
   uint64_t steps_at_mark_ = 0;  // 0 in a loop without boundaries
-  double last_pause_ = 0;       // in the job's seconds
+  uint64_t steps_at_arrival_ = 0;
+  double last_pause_ = 0;  // in the job's seconds
   std::set<std::string> warnings_;
 };
 

@@ -31,6 +31,7 @@ steps::Arrival Arrivals::arrival(uint64_t generation, Instant now) const {
     weights.last_good_step = *compared_after_;
     arrival.model = std::move(weights);
     arrival.rest = std::move(rest);
+    arrival.registered_state = state_.hash();
   }
   if (const auto& loop = position_.here().loop) {
     arrival.loop = loop->arguments;
@@ -77,6 +78,7 @@ bool Arrivals::meet(WorkerGeneration& generation, bool wants_pause) {
   on_proceed(arrive.arrival);
   model_.release_offer(generation);
   if (!has_late_members) model_.release_copy(generation);
+  if (arrive.proceed.states_differ) state_.compare(generation);
   return true;
 }
 

@@ -11,13 +11,15 @@
 #include <tuple>
 
 #include "hemiola/runtime/steps/program_model.h"
+#include "hemiola/runtime/worker/state_comparison.h"
 
 namespace hemiola::runtime {
 
 class Arrivals {
  public:
-  Arrivals(const PositionTracker& position, ProgramModel& model, BorrowedReplicas& replicas)
-      : position_(position), model_(model), replicas_(replicas) {}
+  Arrivals(const PositionTracker& position, ProgramModel& model, BorrowedReplicas& replicas,
+           StateComparison& state)
+      : position_(position), model_(model), replicas_(replicas), state_(state) {}
 
   // Announces the current step or collective operation, once in each generation, and offers or
   // loads the state if asked to. Returns false at a step that is committed already.
@@ -42,6 +44,7 @@ class Arrivals {
   const PositionTracker& position_;
   ProgramModel& model_;
   BorrowedReplicas& replicas_;
+  StateComparison& state_;
   std::optional<std::tuple<uint64_t, uint32_t, uint64_t>> met_at_;  // generation, pass, steps
   bool has_peers_ = false;                                          // at that arrival
   Check next_ = Check::repair;

@@ -46,11 +46,13 @@ std::optional<PassTotals> Operations::begin(WorkerGeneration& generation) {
 // Every operation begins with the same barriers and sum, so workers in different ones meet here.
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
   std::vector<double> sums = model_.flush(generation);
+  state_.append_to(sums);
   sums.push_back(hash_of_name(call));
   sums = generation.sum(std::move(sums));
   if (sums.back() != generation.place().workers() * hash_of_name(call))
     fail_unless_like_leader(generation, call);
   sums.pop_back();
+  if (state_.take_whether_hashes_differ(sums)) state_.compare(generation);
   const bool has_changes = model_.settle(generation, sums, averages);
   if (has_changes) note_changes();
   return has_changes;

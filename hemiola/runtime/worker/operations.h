@@ -25,7 +25,7 @@ class Operations {
  public:
   Operations(uint32_t worker, WorkerSlot& slot, PositionTracker& position, WorkerModel& model,
              const ProgramModel& program, Arrivals& arrivals, LocalSteps& local,
-             const CheckpointWriter& checkpoints)
+             const CheckpointWriter& checkpoints, StateComparison& state)
       : worker_(worker),
         slot_(slot),
         position_(position),
@@ -33,7 +33,8 @@ class Operations {
         program_(program),
         arrivals_(arrivals),
         local_(local),
-        checkpoints_(checkpoints) {}
+        checkpoints_(checkpoints),
+        state_(state) {}
 
   struct Call {
     std::string name;
@@ -92,6 +93,7 @@ class Operations {
   Arrivals& arrivals_;
   LocalSteps& local_;
   const CheckpointWriter& checkpoints_;
+  StateComparison& state_;
 
   bool is_in_blocks_ = false, omits_barrier_ = false;
   bool has_written_ = false, has_seen_changes_ = false, wants_pause_ = false;

@@ -3,33 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstring>
 #include <set>
 #include <utility>
+
+#include "hemiola/runtime/worker/as_numbers.h"
 
 namespace hemiola::runtime {
 namespace {
 
 constexpr const char* kRequireSame = "require_same()";
 constexpr const char* kOfEveryEpoch = "the fingerprints of every epoch";
-
-// Sums and their kept results consist of doubles, each of which holds a word of the encoding.
-std::vector<double> as_numbers(const Fingerprints& fingerprints) {
-  const Bytes bytes = encode(fingerprints);
-  std::vector<uint32_t> words((bytes.size() + 3) / 4);
-  std::memcpy(words.data(), bytes.data(), bytes.size());
-  return {words.begin(), words.end()};
-}
-
-Fingerprints as_fingerprints(const auto& numbers) {
-  std::vector<uint32_t> words;
-  for (const double number : numbers)  // a checkpoint may come from a stranger
-    words.push_back(number >= 0 && number <= UINT32_MAX ? static_cast<uint32_t>(number) : 0);
-  Reader in(std::as_bytes(std::span(words)));
-  Fingerprints fingerprints;
-  get_fields(in, fingerprints);
-  return fingerprints;
-}
 
 // Collective. Whether more machines agree with the leader than have members that do not.
 bool has_majority(WorkerGeneration& generation, bool agrees, bool is_newcomer) {
@@ -76,8 +59,7 @@ void SameJob::start() {
 
 void SameJob::compare_with_leader(const Fingerprints& own) {
   const auto work = [&](WorkerGeneration& generation) {
-    const auto numbers = generation.is_leader() ? as_numbers(own) : std::vector<double>();
-    const auto leaders = as_fingerprints(generation.all_gather({numbers.begin(), numbers.end()}));
+    const Fingerprints leaders = from_leader(generation, own);
     const std::string why =
         difference(generation, own, leaders, generation.node.members[0].description());
     if (!generation.any(!why.empty())) return;
@@ -96,14 +78,15 @@ void SameJob::compare_with_leader(const Fingerprints& own) {
 void SameJob::compare_with_earlier_epochs(const Fingerprints& own) {
   const std::vector<double>* earlier = position_.note(kOfEveryEpoch);
   if (!earlier) return position_.set_note(kOfEveryEpoch, as_numbers(own));
-  const Fingerprint* other = first_difference(own, as_fingerprints(*earlier));
+  const Fingerprint* other = first_difference(own, from_numbers<Fingerprints>(*earlier));
   if (!other) return;
   position_.set_note(kOfEveryEpoch, {});
   if (!has_compared_ && !position_.joins()) boundaries_.warn(text_of_change(*other));
 }
 
 void SameJob::compare_with_target(const Fingerprints& own) {
-  Fingerprints earlier = as_fingerprints(position_.replace(kRequireSame, as_numbers(own)));
+  Fingerprints earlier =
+      from_numbers<Fingerprints>(position_.replace(kRequireSame, as_numbers(own)));
   if (position_.joins() || setup_.flags.resumes_own_checkpoint) {
     return slot_.until_done([&](WorkerGeneration& generation) {
       const std::string why = difference(

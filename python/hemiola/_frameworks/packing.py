@@ -36,7 +36,7 @@ def has_plain_containers(value: Any) -> bool:
 
 
 class StateAtEachStep:
-    """For Run.state(): a small state that a new process gets as it was at the start of a step.
+    """For Run._keep(): a small state that a new process gets as it was at the start of a step.
 
     It cannot be saved with the model, which an emergency checkpoint takes from inside a step, when
     the framework's counters have already advanced.
@@ -49,6 +49,8 @@ class StateAtEachStep:
 
 class StateWithModel:
     """For join(state=...): a state that may be large, and that is sent only with the model."""
+
+    _is_compared = False  # it may have times, or what only the writer needs
 
     def __init__(self, get: Callable[[], Any], restore: Callable[[Any], None]) -> None:
         self._get = get

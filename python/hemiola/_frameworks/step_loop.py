@@ -159,7 +159,7 @@ class StepLoop:
         self._seed = seed
         self._stream = None
         if _has_stream(loader):
-            self._stream = run.state("stream", Stream(
+            self._stream = run._keep("stream", Stream(
                 loader.dataset, _batching_of_stream(loader, batches_per_epoch, accumulation),
                 derive_key(seed), run._random_state, loader.num_workers))
         self._run._compare_examples(loader.dataset, loader.num_workers)

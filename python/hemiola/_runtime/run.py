@@ -104,6 +104,9 @@ class Run:
         self._averages = self._engine.call("averages")
         self._require_same(fingerprints_of_code())
         self._objects: dict[str, Any] = {}  # the objects registered with state(), by name
+        self._compared: dict[str, Any] = {}  # those of the script
+        self._engine.call("compare_state", lambda steps: [
+            part for named in self._compared_states(steps) for part in _state.fingerprints(*named)])
         self._save_exact_state: Callable[[], Sequence[Any]] | None = None
         self._block: slice | None = None
         self._block_loops_ended = 0
@@ -460,12 +463,20 @@ class Run:
         """Registers a small object that must outlive an epoch, and returns it.
 
         It is a dict, or has state_dict() and load_state_dict(), and must be the same in all
-        workers. It is part of the snapshot that a new process loads. Call this before the first
-        loop.
+        workers, or the job warns. It is part of the snapshot that a new process loads. Call this
+        before the first loop.
 
         Restoring a dict replaces its entries by new objects, so always reach an array or a list
         through the dict. Another variable that refers to it is not restored.
         """
+        self._compared[name] = self._keep(name, value)
+        return value
+
+    def _compared_states(self, steps: int) -> list[tuple[str, Any]]:
+        return [(name, _state.of(value)) for name, value in sorted(self._compared.items())]
+
+    def _keep[T](self, name: str, value: T) -> T:
+        """Like state(), for this package's own objects, which the workers do not compare."""
         _state.encode(_state.of(value, name), name)  # raises now if it cannot be encoded
         self._engine.call("state", name, lambda: _state.encode(_state.of(value), name),
                           lambda saved: _state.restore(value, _state.decode(saved)))

@@ -197,7 +197,7 @@ class Strategy(SingleDeviceStrategy):
         if self.run.averages:
             check_local_steps(trainer)
             self._tally.defer_time_based_callbacks(trainer)
-        self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
+        self.run._keep("trainer", StateAtEachStep(self._progress, self._restore_progress))
         with tolerating_errors():
             warm_up(self.run, self._compute_for_warm_up, trainer.train_dataloader.loader,
                     self.run._seed)

@@ -114,7 +114,7 @@ class CursorLoader(ExactLoader):
         self._steps = options.steps
         self._key = derive_key(run._seed, name)
         try:
-            self._next = run.state(name, {"pass": 0, "step": 0})
+            self._next = run._keep(name, {"pass": 0, "step": 0})
         except Error as error:
             raise Error("a loader of a stream or with steps= keeps its place in the data; make it "
                         "once, before the training loop") from error
@@ -123,7 +123,7 @@ class CursorLoader(ExactLoader):
             batching = Batching(self.batch_size, self.micro_batch_size,
                                 self.collate_fn or torch.utils.data.default_collate,
                                 self.batch_size if self.drop_last else 1)
-            self._stream = run.state(f"{name}_stream", Stream(
+            self._stream = run._keep(f"{name}_stream", Stream(
                 dataset, batching, self._key, run._random_state, self.num_workers))
         self._data: PassData | None = None  # of the current pass, during a loop
 

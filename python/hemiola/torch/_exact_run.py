@@ -75,12 +75,23 @@ class ExactRun(Run):
             self._engine.close(error)
             raise
         self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica, rows)
-        for number, thing in enumerate(objects):
-            self.state(f"torch_state_{number}", SmallState(thing))
+        self._check_every = check_every
+        self._listed = [self._keep(f"torch_state_{number}", SmallState(thing))
+                        for number, thing in enumerate(objects)]
 
     @property
     def steps_done(self) -> int:
         return self._stepper.engine.steps_done
+
+    def _compared_states(self, steps: int) -> list[tuple[str, Any]]:
+        """The state_dict() of a large object may copy it, so its interval doubles each time.
+
+        Under a scheme it may follow the node's own replica, as a moving average does.
+        """
+        with_large = not self.averages and (steps // self._check_every).bit_count() <= 1
+        return super()._compared_states(steps) + [
+            (type(one.thing).__name__, one.thing.state_dict()) for one in self._listed
+            if (one.is_small or with_large) and getattr(one.thing, "_is_compared", True)]
 
     def _has_deterministic_kernels(self) -> bool:
         return not devices_of(self.model) or torch.are_deterministic_algorithms_enabled()

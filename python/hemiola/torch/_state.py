@@ -204,26 +204,26 @@ def modules_with_extra_state(model: torch.nn.Module) -> dict[str, torch.nn.Modul
 
 
 class SmallState:
-    """Presents an object of `state=` to Run.state() for as long as it is small and has no tensors.
+    """Presents an object of `state=` to Run._keep() for as long as it is small and has no tensors.
 
     A new process runs the top of an epoch before it loads the model. It must make the same
     decisions there as the others did, for example whether to evaluate.
     """
 
     def __init__(self, thing: Any) -> None:
-        self._thing = thing
-        self._is_small = True
+        self.thing = thing
+        self.is_small = True
 
     def state_dict(self) -> dict[str, str]:
-        if not self._is_small:
+        if not self.is_small:
             return {}
         tensors: dict[str, torch.Tensor] = {}
-        text = json.dumps(encode(self._thing.state_dict(), "state", tensors))
-        self._is_small = not tensors and len(text) <= _SMALL_STATE_BYTES
-        return {"json": text} if self._is_small else {}
+        text = json.dumps(encode(self.thing.state_dict(), "state", tensors))
+        self.is_small = not tensors and len(text) <= _SMALL_STATE_BYTES
+        return {"json": text} if self.is_small else {}
 
     def load_state_dict(self, state: dict[str, str]) -> None:
-        self._is_small = bool(state)
+        self.is_small = bool(state)
         if state:
             no_tensors: dict[str, torch.Tensor] = {}
-            self._thing.load_state_dict(decode(json.loads(state["json"]), no_tensors.__getitem__))
+            self.thing.load_state_dict(decode(json.loads(state["json"]), no_tensors.__getitem__))

@@ -149,7 +149,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         reject_unsupported({f"optim={self.args.optim.value!r} under an averaging scheme": (
             self.run.averages and "schedule_free" in self.args.optim.value,
             "it keeps a second model, which is not averaged; choose another optimizer")})
-        self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
+        self.run._keep("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._attach_collectives(Collectives(self.run, self._on_writer_change))
         # On the instance, this encloses the log() of every subclass.
         self.__dict__["log"] = partial(self._subclass_metrics.log_with_totals, self.log)

@@ -122,7 +122,7 @@ def _load_state(dataset: Any, state: str) -> None:
 
 
 class Stream:
-    """Register it with Run.state(). The passes and steps that it is asked for must not decrease."""
+    """Register it with Run._keep(). The passes and steps that it is asked for must not decrease."""
 
     def __init__(self, dataset: Any, batching: Batching, key: bytes,
                  random_state: SharedRandomState, num_workers: int) -> None:

@@ -24,7 +24,7 @@ class ExactRows:
         self._last_update: int | None = None  # their number when an optimizer last took a step
         run.table(PROGRESS)
         run._describe(facts=self.dense.facts())
-        run.state("torch_frozen_rows", self)
+        run._keep("torch_frozen_rows", self)
         connect(model, self._tables)
 
     def commit(self) -> None:

@@ -26,7 +26,7 @@ class Progress:
     def __init__(self, run: Run) -> None:
         self._run = run
         self._table = run.table(PROGRESS)  # a row for each pass
-        self._earlier_passes = run.state("torch_progress", {"passes": 0, "steps": 0})
+        self._earlier_passes = run._keep("torch_progress", {"passes": 0, "steps": 0})
         self._length = self._initial_count = self._min_index = self._slack = 0
         self.index = -1
 
