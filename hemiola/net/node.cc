@@ -382,14 +382,16 @@ void Node::start_in_background(BackgroundWork work) {
   std::erase_if(background_, [](const std::future<void>& earlier) {
     return earlier.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
   });
-  background_.push_back(std::async(std::launch::async, [this, work = std::move(work)]() mutable {
+  // Without memory the handler throws too. The future would hide that, while other nodes wait.
+  auto task = [this, work = std::move(work)]() mutable noexcept {
     try {
       std::exchange(work, nullptr)(background_port_);  // what it owns is freed when it ends
     } catch (const JobEnded&) {
     } catch (const std::exception& error) {
       stop(fmt::format("node {}: {}", options_.self.value, exception_text(error)));
     }
-  }));
+  };
+  background_.push_back(std::async(std::launch::async, std::move(task)));
 }
 
 void Node::run_worker(WorkerThread& worker_thread) {

@@ -246,6 +246,21 @@ TEST(Node, An_exception_in_the_links_ends_the_job_whichever_thread_runs_the_loop
   }
 }
 
+TEST(NodeDeathTest, An_exception_that_background_work_cannot_report_ends_the_process) {
+  struct Starter : StateMachine {
+    void on(Event& event, Instant, Outbox& out) override {
+      if (!std::holds_alternative<TimerFired>(event)) return;
+      out.background.emplace_back([](WorkerPort&) { throw 1; });
+      out.notify(JobOver{true, "all done"});
+    }
+  };
+  auto core = std::make_unique<NodeCore>(NodeId{0});
+  core->add(StateMachineId::cluster, std::make_unique<Starter>());
+  NodeOptions options;
+  options.nodes = 1;
+  EXPECT_DEATH(Node(options, Listener::none(), std::move(core), [](WorkerPort&) {}).run(), "");
+}
+
 TEST(Node, An_idle_node_uses_almost_no_processor_time) {
   std::latch started(4), measured(1);  // these exclude start-up and shutdown
   ToyNodes nodes(2, Transport::unix_sockets, 2, [&](WorkerPort& port) {
