@@ -9,8 +9,10 @@
 namespace hemiola::fleet {
 namespace {
 
+using Request = NodeProcess::Request;
+
 // A process that is not in the job reads no requests, and has nothing to save.
-Orders::Process ask_to_end(const ProcessState& p, NodeProcess::Request request) {
+Orders::Process ask_to_end(const ProcessState& p, Request request) {
   return {.instance = p.instance,
           .request = static_cast<char>(request),
           .kill = !p.report.joined || p.report.awaits_code};
@@ -41,9 +43,9 @@ AgentPolicy::Actions AgentPolicy::update(const std::vector<ProcessState>& proces
   const bool is_overdue = outage(now) > patience_;
   const bool begins_to_leave = is_leaving_ && !std::exchange(has_asked_to_leave_, true);
   for (const ProcessState& p : processes) {
-    if (is_overdue && !is_abandoned(p.instance)) abandon(p, now, actions);
-    if (begins_to_leave)
-      actions.processes.push_back(ask_to_end(p, NodeProcess::Request::leave_now));
+    if (is_overdue && abandoned_.emplace(p.instance, now).second)
+      actions.processes.push_back(ask_to_end(p, Request::launcher_lost));
+    if (begins_to_leave) actions.processes.push_back(ask_to_end(p, Request::leave_now));
     // A short patience must not cut the saving short.
     const bool is_done =
         is_abandoned(p.instance) &&
@@ -61,11 +63,6 @@ AgentPolicy::Actions AgentPolicy::update(const std::vector<ProcessState>& proces
   return actions;
 }
 
-void AgentPolicy::abandon(const ProcessState& process, Instant now, Actions& actions) {
-  abandoned_[process.instance] = now;
-  actions.processes.push_back(ask_to_end(process, NodeProcess::Request::launcher_lost));
-}
-
 void AgentPolicy::forget(uint64_t instance, Actions& actions) {
   if (obeyed_.erase(instance)) actions.forget.push_back(instance);
   abandoned_.erase(instance);
@@ -73,14 +70,17 @@ void AgentPolicy::forget(uint64_t instance, Actions& actions) {
 
 void AgentPolicy::obey(const std::vector<ProcessState>& processes, Instant now, Actions& actions) {
   const Membership& stored = orders_->membership;
-  const bool is_current = orders_->attempt == attempt_ && stored.generation >= generation_;
   for (const ProcessState& p : processes) {
     if (std::ranges::contains(orders_->processes, p.instance, &Orders::Process::instance)) continue;
-    const bool was_removed = is_current && !stored.has(NodeId{p.node}, p.instance);
-    if (p.running && p.report.advanced && !was_removed && obeyed_.contains(p.instance)) {
-      abandon(p, now, actions);
-    } else {
+    const bool goes_on = orders_->attempt == attempt_ && !stored.has(NodeId{p.node}, p.instance);
+    // A successor's copy of the membership may be too old to have it.
+    const bool was_removed = goes_on && stored.generation >= generation_;
+    if (was_removed || !p.running || !p.report.advanced || !obeyed_.contains(p.instance)) {
       forget(p.instance, actions);
+    } else {
+      abandoned_[p.instance] = now;
+      actions.processes.push_back(
+          ask_to_end(p, goes_on ? Request::launcher_lost : Request::end_job));
     }
   }
   if (!abandoned_.empty()) return;

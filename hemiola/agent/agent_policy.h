@@ -53,7 +53,6 @@ class AgentPolicy {
   bool may_await_uploads() const;
 
  private:
-  void abandon(const ProcessState& process, Instant now, Actions& actions);
   void forget(uint64_t instance, Actions& actions);
   void obey(const std::vector<ProcessState>& processes, Instant now, Actions& actions);
 
