@@ -332,6 +332,29 @@ TEST(Standbys, A_member_whose_link_collapses_waits_until_it_has_recovered) {
   }
 }
 
+TEST(Standbys, Of_machines_that_have_joined_together_only_the_one_that_becomes_slow_goes) {
+  for (const bool is_launchers : {false, true}) {
+    bool is_slow = false;
+    FleetJob job{.machines = {{.is_launchers = is_launchers}, kNewNear, kNewNear, kNewNear},
+                 .values = 64,
+                 .micro_batches = 12,
+                 .micro_batch_seconds = 0.2};
+    job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
+      if (is_slow && machine == 2 && work == FleetWork::update) run.spend(2);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      for (const size_t m : {1, 2, 3}) fleet.add(m);
+      fleet.settle();
+      ASSERT_EQ(fleet.generation(), 2u);
+      is_slow = true;
+      fleet.steps_in(45);
+      for (const size_t m : {0, 1, 2, 3}) EXPECT_EQ(fleet.takes_part(m), m != 2) << m;
+      EXPECT_EQ(fleet.verdicts.back().problem, "slow_update");
+      EXPECT_LT(fleet.measure(), 1);
+    });
+  }
+}
+
 TEST(Standbys, A_standby_takes_part_when_the_loss_of_a_member_makes_it_useful) {
   const FleetMachine modest{.up = 10 * kMegabit, .down = 10 * kMegabit, .comes_later = true};
   UnequalFleet::run({.machines = {kNear, {.speed = 8}, modest}}, [](UnequalFleet& fleet) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <ranges>
 
 namespace hemiola::standbys {
 namespace {
@@ -23,8 +24,6 @@ constexpr double kNoise = 1.05, kHiccup = 1.5;
 constexpr double kHarmlessPauseSeconds = 30;
 // Beyond those for its micro-batches.
 constexpr double kRoundTripsPerStep = 2;
-
-bool contains(const Set& set, size_t machine) { return std::ranges::binary_search(set, machine); }
 
 Set without(Set set, size_t machine) {
   std::erase(set, machine);
@@ -59,15 +58,18 @@ class Judge {
   explicit Judge(const Fleet& fleet) : fleet_(fleet), verdicts_(fleet.machines.size()) {
     for (size_t m = 0; m < fleet.machines.size() && machine(m).role != Role::standby; ++m)
       present_.push_back(m);
+    on_trial_ = those([&](size_t m) { return is_on_trial(m); });
+    elders_ = those([&](size_t m) { return machine(m).step_without == 0; });
+    for (const size_t m : present_) step_before_ = std::max(step_before_, machine(m).step_without);
     unexplained_ = std::max(fleet.step - model(present_), 0.0);
   }
 
   std::vector<Verdict> verdicts() && {
-    const bool has_trial =
-        std::ranges::any_of(present_, [&](size_t m) { return machine(m).role == Role::on_trial; });
     if (judge_transfers()) return std::move(verdicts_);
-    if (has_trial && !judge_replays() && fleet_.step > 0) judge_trial();
-    const bool is_settled = !has_trial && fleet_.step > 0 && judge_members();
+    const bool has_trial = !on_trial_.empty(), has_step = fleet_.step > 0;
+    if (has_trial && !judge_replays() && has_step && can_judge_trial() && !thin_out())
+      judge_trial();
+    const bool is_settled = !has_trial && has_step && judge_members();
     judge_standbys(is_settled && !fleet_.is_overdue, !has_trial && !fleet_.is_overdue);
     return std::move(verdicts_);
   }
@@ -75,6 +77,15 @@ class Judge {
  private:
   const Machine& machine(size_t m) const { return fleet_.machines[m]; }
 
+  Set those(const std::function<bool(size_t)>& holds) const {
+    return present_ | std::views::filter(holds) | std::ranges::to<Set>();
+  }
+
+  Set absent_from(const Set& set) const {
+    return those([&](size_t m) { return !std::ranges::binary_search(set, m); });
+  }
+
+  bool is_on_trial(size_t m) const { return machine(m).role == Role::on_trial; }
   bool is_exact() const { return fleet_.work.kind == StepWork::Kind::exact; }
   bool is_pass() const { return fleet_.work.kind == StepWork::Kind::pass; }
 
@@ -133,15 +144,12 @@ class Judge {
     return fleet_.work.overlaps ? std::max(computing(set), sending) : computing(set) + sending;
   }
 
-  // For a part of the present machines. What the model cannot explain is assumed to stay, and what
-  // was measured before the others joined outweighs the model.
+  // For a part of the present machines. What the model cannot explain is assumed to stay. The step
+  // that was measured before the newest ones joined outweighs the model, for a set that has none.
   double estimate(const Set& set) const {
-    double before = INFINITY;
-    for (const size_t m : present_) {
-      if (!contains(set, m)) before = std::min(before, machine(m).step_without);
-    }
-    if (is_pass() && before > 0) return before;
-    return std::max(model(set) + unexplained_, std::isinf(before) ? 0 : before);
+    if (is_pass()) return set == elders_ ? step_before_ : fleet_.step;
+    return std::max(model(set) + unexplained_,
+                    std::ranges::includes(elders_, set) ? step_before_ : 0);
   }
 
   // Whether the link of `m` would be hopeless beside the `others`, if they shared evenly the `work`
@@ -205,40 +213,46 @@ class Judge {
 
   // ---- The verdicts
 
-  bool can_go(size_t m, const Set& staying) const {
-    return machine(m).override == Override::none &&
-           nodes_in(without(staying, m)) >= fleet_.min_nodes;
+  Set staying() const {
+    return those([&](size_t m) { return verdicts_[m].outcome != Outcome::waits; });
   }
 
-  // It stays all the same if the job cannot do without it. `staying` loses it otherwise.
-  void reject(size_t m, const Set& better, Set& staying, Verdict verdict) {
-    verdict.cause = cause_of(m, better);
-    if (!can_go(m, staying)) verdict.override = override_of(m);
-    verdict.outcome = verdict.override == Override::none ? Outcome::waits : Outcome::takes_part;
-    if (verdict.outcome == Outcome::waits) std::erase(staying, m);
-    verdicts_[m] = verdict;
+  bool can_go(size_t m) const {
+    return machine(m).override == Override::none &&
+           nodes_in(without(staying(), m)) >= fleet_.min_nodes;
+  }
+
+  bool asks_for_link(const Set& set) {  // if one of theirs is not known
+    const auto unknown = std::ranges::find_if(set, [&](size_t m) { return !machine(m).link; });
+    if (unknown != set.end()) verdicts_[*unknown] = {Outcome::needs_link};
+    return unknown != set.end();
+  }
+
+  // It stays all the same if the job cannot do without it.
+  void reject(size_t m, const Set& better) {
+    verdicts_[m].cause = cause_of(m, better);
+    verdicts_[m].override = can_go(m) ? Override::none : override_of(m);
+    verdicts_[m].outcome = can_go(m) ? Outcome::waits : Outcome::takes_part;
   }
 
   // Nobody can join while a late member fetches the state, which may take many steps. It therefore
   // gives way to standbys that would have been tried before it, had they come together. Returns
   // true if there is such a member.
   bool judge_transfers() {
-    Set members = present_;
-    std::erase_if(members, [&](size_t m) { return machine(m).fetches_over.has_value(); });
+    const Set members = those([&](size_t m) { return !machine(m).fetches_over; });
     if (members.empty()) return false;
-    for (const size_t m : present_) {
-      if (contains(members, m) || !can_go(m, present_)) continue;
+    for (const size_t m : absent_from(members)) {
+      if (!can_go(m)) continue;
       const double work = std::max(machine(m).step_without, model(members)) * nodes_in(members);
-      Set invited = members;
-      std::optional<size_t> unprobed;
+      Set invited = members, standbys;
       for (size_t other = present_.size(); other < fleet_.machines.size(); ++other) {
         if (machine(other).has_failed_trial || is_outrun(other, with(invited, m), work)) continue;
         invited = with(invited, other);
-        if (!unprobed && !machine(other).link) unprobed = other;
+        standbys.push_back(other);
         if (!is_outrun(m, invited, work)) continue;
-        if (unprobed) return verdicts_[*unprobed] = {Outcome::needs_link}, true;
-        verdicts_[m] = {
-            .outcome = Outcome::waits, .cause = cause_of(m, members), .gives_way = true};
+        if (asks_for_link(standbys)) return true;
+        verdicts_[m].gives_way = true;
+        reject(m, members);
         return true;
       }
     }
@@ -248,102 +262,86 @@ class Judge {
   // A late member that replays a step more slowly than the others take one can never catch up.
   // Returns true if there is one.
   bool judge_replays() {
-    Set staying = present_;
-    for (const size_t m : present_) {
-      const Machine& late = machine(m);
-      if (late.role != Role::on_trial || late.replay_seconds <= late.step_without ||
-          !can_go(m, staying))
-        continue;
-      std::erase(staying, m);
-      verdicts_[m] = {Outcome::waits, Cause::slow_update, Override::none, late.replay_seconds,
-                      late.step_without};
+    for (const size_t m : on_trial_) {
+      if (const double replay = machine(m).replay_seconds; replay > step_before_ && can_go(m))
+        verdicts_[m] = {Outcome::waits, Cause::slow_update, Override::none, replay, step_before_};
     }
-    return staying != present_;
+    return staying() != present_;
   }
 
-  // Machines that have come together are judged together, once the useless ones have gone.
-  void judge_trial() {
-    const double before = machine(present_.back()).step_without;
+  // Whether there are enough steps to go by, or one that is so long that its end is not awaited.
+  bool can_judge_trial() {
     // A hiccup only makes a step slower, and other newcomers are waiting for this trial to end.
-    const bool has_gained = fleet_.has_long_steps && usual_of(fleet_.steps) * kClearGain < before;
-    const size_t fewest = has_gained ? 1 : kFewestSamples;
-    if (fleet_.is_overdue ? fleet_.step < 2 * before : fleet_.steps.size() < fewest) return;
-    const auto is_on_trial = [&](size_t m) { return machine(m).role == Role::on_trial; };
-    if (fleet_.is_overdue) {
-      for (const size_t m : present_) {
-        if (is_on_trial(m) && !machine(m).link) return void(verdicts_[m] = {Outcome::needs_link});
-      }
-      // Local steps are also overdue while the program evaluates.
-      if (fleet_.work.kind == StepWork::Kind::local && model(present_) < 2 * before) return;
-    }
-    Set members = present_, staying = present_;
-    std::erase_if(members, is_on_trial);
-    const double after = fleet_.is_overdue ? fleet_.step : usual_of(fleet_.steps);
+    const bool has_gained = fleet_.has_long_steps && step_in_trial_ * kClearGain < step_before_;
+    if (!fleet_.is_overdue) return fleet_.steps.size() >= (has_gained ? 1 : kFewestSamples);
+    if (fleet_.step < 2 * step_before_ || asks_for_link(on_trial_)) return false;
+    // Local steps are also overdue while the program evaluates.
+    return fleet_.work.kind != StepWork::Kind::local || model(present_) >= 2 * step_before_;
+  }
 
+  // Idle machines go, and those that spoil the others' trial. Returns true if there are any.
+  bool thin_out() {
     const auto may_go = [&](size_t m) {
       return (is_on_trial(m) || machine(m).is_stopgap) && machine(m).override == Override::none;
     };
-    Set better =
-        shrink(present_, may_go, fleet_.min_nodes, [&](const Set& set) { return model(set); });
-    if (model(better) + unexplained_ > std::min(fleet_.step, before) / kNoise) better = present_;
-    std::erase_if(better,
-                  [&](size_t m) { return may_go(m) && is_on_trial(m) && is_idle(machine(m)); });
-    if (is_on_trial(better.back()) && better != present_ && nodes_in(better) >= fleet_.min_nodes) {
-      for (const size_t m : present_) {
-        if (!contains(better, m))
-          reject(m, better, staying,
-                 {.step_with = after, .step_without = model(better) + unexplained_});
-      }
-      return;
+    Set better = shrink(present_, may_go, fleet_.min_nodes, by_model_);
+    const bool gains =
+        (model(better) + unexplained_) * kNoise <= std::min(fleet_.step, step_before_);
+    if (!gains || std::ranges::includes(absent_from(better), on_trial_)) better = present_;
+    for (const size_t m : on_trial_) {
+      if (is_idle(machine(m)) && can_go(m)) std::erase(better, m);
     }
+    for (const size_t m : absent_from(better)) {
+      verdicts_[m] = {.step_with = step_in_trial_, .step_without = model(better) + unexplained_};
+      reject(m, better);
+    }
+    return better != present_;
+  }
 
+  // Machines that have come together pass or fail together.
+  void judge_trial() {
+    const Set members = absent_from(on_trial_);
     // With too few micro-batches a newcomer only takes another node's work.
     const bool replaces = is_exact() && fleet_.work.micro_batches <= nodes_in(members);
-    const double goal = replaces ? before / kNoise : before;
-    const auto is_useless = [&](size_t m) { return !is_on_trial(m) || is_idle(machine(m)); };
+    const double goal = replaces ? step_before_ / kNoise : step_before_;
     const auto have_agreed = [&] {
       const auto [shortest, longest] = std::ranges::minmax(fleet_.steps);
       const bool are_longer = shortest > goal * (replaces ? 1 : kNoise);
       return longest < goal || (are_longer && longest < kHiccup * shortest);
     };
-    const bool is_clear = fleet_.is_overdue || fleet_.steps.size() >= kMostSamples || have_agreed();
-    const bool are_idle = std::ranges::all_of(present_, is_useless);
-    if (!is_clear && !are_idle) return;
-    for (size_t m = members.size(); m < present_.size() && (are_idle || after >= goal); ++m) {
-      if (!machine(m).link) return void(verdicts_[m] = {Outcome::needs_link});  // for the cause
+    if (!fleet_.is_overdue && fleet_.steps.size() < kMostSamples && !have_agreed()) return;
+    const bool have_failed = step_in_trial_ >= goal;
+    if (have_failed && asks_for_link(on_trial_)) return;  // for the cause
+    for (const size_t m : on_trial_ | std::views::reverse) {
+      verdicts_[m] = measured(m, step_in_trial_);
+      if (have_failed) reject(m, members);
     }
-    for (size_t m = present_.size(); m-- > members.size();) {
-      verdicts_[m] = {.outcome = Outcome::takes_part,
-                      .step_with = after,
-                      .step_without = before,
-                      .is_measured = !machine(m).is_predicted};
-      if (are_idle || after >= goal) reject(m, members, staying, verdicts_[m]);
-    }
+  }
+
+  Verdict measured(size_t m, double step) const {
+    const double before = machine(m).step_without;
+    const bool is_measured = before > 0 && !machine(m).is_predicted;
+    return {Outcome::takes_part, Cause::none, Override::none, step, before, is_measured};
   }
 
   // Returns true if they all stay.
   bool judge_members() {
-    for (const size_t m : present_) {
+    for (const size_t m : present_) verdicts_[m] = measured(m, fleet_.step);
+    for (const size_t m : is_pass() ? Set() : elders_) {
       const Set others = without(present_, m);
       // One machine sends nothing, so the model has less to miss.
-      const double alone = is_pass() ? 0 : others.size() == 1 ? model(others) : estimate(others);
-      const double before = machine(m).step_without;
-      verdicts_[m] = {.outcome = Outcome::takes_part,
-                      .step_with = fleet_.step,
-                      .step_without = before > 0          ? before
-                                      : std::isinf(alone) ? 0
-                                                          : alone,
-                      .is_measured = before > 0 && !machine(m).is_predicted};
+      const double step = others.size() == 1 ? model(others) : estimate(others);
+      if (std::isfinite(step)) verdicts_[m].step_without = step;
     }
     // The links matter only if some machines could be faster with perfect ones.
     const StepOf at_best = [&](const Set& set) {
       return set == present_ ? fleet_.step : is_pass() ? estimate(set) : computing(set);
     };
     if (at_best(best_members(false, at_best)) * kClearGain > fleet_.step) return true;
-    for (const size_t m : is_pass() ? Set() : present_) {
-      if (m > 0 && !machine(m).link) return verdicts_[m] = {Outcome::needs_link}, false;
-      if (m > 1 && !machine(m).link_to_second)
-        return verdicts_[m] = {Outcome::needs_link_to_second}, false;
+    for (size_t m = 1; m < present_.size() && !is_pass(); ++m) {
+      if (machine(m).link && (m == 1 || machine(m).link_to_second)) continue;
+      verdicts_[m] = {machine(m).link ? Outcome::needs_link_to_second : Outcome::needs_link};
+      return false;
     }
     const StepOf step_of = [&](const Set& set) {
       return set == present_ ? fleet_.step : estimate(set);
@@ -351,8 +349,7 @@ class Judge {
     for (const bool obeys_overrides : {true, false}) {
       const Set best = best_members(obeys_overrides, step_of);
       if (step_of(best) * kClearGain > fleet_.step) continue;
-      for (const size_t m : present_) {
-        if (contains(best, m)) continue;
+      for (const size_t m : absent_from(best)) {
         verdicts_[m] = {obeys_overrides ? Outcome::waits : Outcome::takes_part, cause_of(m, best),
                         obeys_overrides ? Override::none : override_of(m), fleet_.step,
                         step_of(best)};
@@ -364,8 +361,7 @@ class Judge {
 
   Set after_admitting(size_t newcomer) const {
     const auto is_stopgap = [&](size_t m) { return m != newcomer && machine(m).is_stopgap; };
-    return shrink(with(present_, newcomer), is_stopgap, fleet_.min_nodes,
-                  [&](const Set& set) { return model(set); });
+    return shrink(with(present_, newcomer), is_stopgap, fleet_.min_nodes, by_model_);
   }
 
   // As in the ski-rental problem, a long pause is risked once waiting may have cost as much.
@@ -418,8 +414,11 @@ class Judge {
   }
 
   const Fleet& fleet_;
-  Set present_;
-  double unexplained_ = 0;
+  const double step_in_trial_ = fleet_.is_overdue ? fleet_.step : usual_of(fleet_.steps);
+  const StepOf by_model_ = [this](const Set& set) { return model(set); };
+  Set present_, on_trial_;
+  Set elders_;  // without the newest machines, before which a step took `step_before_`
+  double step_before_ = 0, unexplained_ = 0;
   std::vector<Verdict> verdicts_;
 };
 

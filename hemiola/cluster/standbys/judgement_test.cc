@@ -86,6 +86,18 @@ TEST(Judgement, A_member_that_has_won_its_trial_does_not_go_for_a_mistake_of_the
   EXPECT_EQ(outcomes_of(fleet)[1], Outcome::takes_part);
 }
 
+TEST(Judgement, A_mistake_of_the_model_about_the_last_to_join_does_not_cost_an_older_member) {
+  Fleet fleet =
+      fleet_of({kMember, kMember, kMember, machine_of(Role::member, {0.04, 2.5e6})}, {40, 40, 40});
+  fleet.machines[3].step_without = 42;
+  EXPECT_EQ(outcomes_of(fleet), std::vector(4, Outcome::takes_part));
+}
+
+TEST(Judgement, A_replacement_that_comes_with_a_newcomer_does_not_spoil_its_trial) {
+  EXPECT_EQ(outcomes_of(fleet_of({kMember, kOnTrial, kMember}, {12, 12, 12})),
+            (std::vector{Outcome::undecided, Outcome::takes_part, Outcome::undecided}));
+}
+
 TEST(Judgement, The_links_of_members_are_measured_only_if_the_job_waits_for_something) {
   Machine unmeasured = kMember;
   unmeasured.link.reset();
