@@ -1,6 +1,7 @@
 #include "hemiola/cluster/standbys/pace_meter.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace hemiola::standbys {
@@ -121,8 +122,11 @@ std::optional<Pace> PaceMeter::pace(Instant now) const {
     return Pace{latest_->work, usual() ? usual()->nodes : latest_->nodes, least};
   if (samples().empty()) return std::nullopt;
   Pace pace = *usual();
-  // A node may have had no work in one sample only because it was late.
+  // In one sample a node may have had a hiccup, or no work only because it was late.
   for (size_t n = 0; n < pace.nodes.size(); ++n) {
+    double& update = pace.nodes[n].update_seconds;
+    for (const Pace& sample : samples_ | std::views::reverse | std::views::take(3))
+      update = std::min(update, sample.nodes[n].update_seconds);
     double sum = 0;
     for (const Pace& sample : samples_) sum += sample.nodes[n].micro_batches;
     pace.nodes[n].micro_batches = sum / static_cast<double>(samples_.size());
