@@ -13,9 +13,7 @@ namespace {
 
 constexpr double kWaitPerDebt = 100;
 constexpr double kLeastCostOfSlowdown = 2.4;
-// A member goes when its debt exceeds the first, and its process has lost the job so many times its
-// longest stall.
-constexpr double kMostDebt = 600, kStallsOfWarmUp = 5;
+constexpr double kMostDebt = HangLimits::kLeastSeconds, kStallsByChance = 5;
 constexpr Duration kMemory = seconds(24 * 3600);  // after the wait, of a node that has not returned
 
 const char* text_of(Cost cause) {
@@ -40,12 +38,9 @@ void Accounts::on_membership(const Membership& membership, Instant now) {
     members_.emplace_back(member.domain.machine, member.node);
   for (const Key& key : earlier) {
     if (std::ranges::count(members_, key) > 0) continue;
-    Account& account = accounts_[key];
-    account.left_at = now;
-    charge_service(key.first, key.second);
+    accounts_[key].left_at = now;
+    settle(key.first, key.second);
     changed_.insert(key);
-    if (!account.has_worked)
-      account.balance = std::min(account.balance, account.best_balance - kLeastCostOfFailure);
   }
   for (size_t rank = 0; rank < members_.size(); ++rank) {
     Account& account = accounts_[members_[rank]];
@@ -54,8 +49,8 @@ void Accounts::on_membership(const Membership& membership, Instant now) {
     if (!earlier.empty()) changed_.insert(members_[rank]);
     account = {.balance = account.balance,
                .has_ever_worked = account.has_ever_worked,
+               .has_ever_gone = account.has_ever_gone,
                .slowdowns = account.slowdowns,
-               .silences = account.silences,
                .instance = instance,
                .best_balance = account.balance};
   }
@@ -71,8 +66,11 @@ void Accounts::on_step(const StepSample& step) {
   has_steps_ = true;
   double all = 0;
   for (const NodeSpeed& node : step.nodes) all += node.micro_batches;
-  for (size_t rank = 0; rank < members_.size() && all > 0; ++rank)
-    accounts_[members_[rank]].share = step.nodes[rank].micro_batches / all;
+  for (size_t rank = 0; rank < members_.size() && all > 0; ++rank) {
+    Account& account = accounts_[members_[rank]];
+    account.share = step.nodes[rank].micro_batches / all;
+    account.micro_batch_seconds = step.nodes[rank].micro_batch_seconds;
+  }
 }
 
 std::vector<size_t> Accounts::awaited(std::span<const std::optional<Activities>> members,
@@ -87,6 +85,8 @@ std::vector<size_t> Accounts::awaited(std::span<const std::optional<Activities>>
   const auto those_with = [&](Activities wanted) {
     return those([=](std::optional<Activities> of) { return of && (*of & wanted); });
   };
+  cause = Cost::stall;
+  if (auto serving = those_with(kServing); !serving.empty()) return serving;
   cause = Cost::silence;
   if (auto silent = those([](auto of) { return !of; }); !silent.empty()) return silent;
   cause = Cost::change;
@@ -96,7 +96,8 @@ std::vector<size_t> Accounts::awaited(std::span<const std::optional<Activities>>
 }
 
 void Accounts::on_tick(std::span<const std::optional<Activities>> members, Duration passed,
-                       Patience patience) {
+                       Duration hang_limit) {
+  hold_ups_.clear();
   if (members.size() != members_.size()) return;
   Activities job = 0;
   double waiting = 0;
@@ -105,34 +106,42 @@ void Accounts::on_tick(std::span<const std::optional<Activities>> members, Durat
     waiting += (activities.value_or(0) & kWaiting) != 0;
   }
   if (job & kProgressing) changed_.clear();
-  std::set<Key> charged;
+  const bool stands_still = !(job & kProgressing) && waiting > 0;
   Cost cause = Cost::change;
-  double cost = passed.seconds();
-  if (!(job & (kProgressing | kServing)) && waiting > 0) {
-    for (const size_t rank : awaited(members, cause)) charged.insert(members_[rank]);
-    // The job has not stood still if most nodes are computing the last micro-batches of a step.
-    if (cause == Cost::stall)
-      cost *= std::min(1.0, waiting / static_cast<double>(members.size() - 1));
-    if (charged.empty()) charged = changed_, cause = Cost::change;
+  const std::vector<size_t> ranks = stands_still ? awaited(members, cause) : std::vector<size_t>();
+  std::set<Key> charged;
+  if (stands_still && ranks.empty()) charged = changed_, cause = Cost::change;
+  for (size_t rank = 0; rank < members.size(); ++rank) {
+    const Key& key = members_[rank];
+    Account& account = accounts_[key];
+    const bool was_serving =
+        std::exchange(account.is_serving, members[rank].value_or(0) & kServing);
+    const bool is_awaited = std::ranges::contains(ranks, rank);
+    if (!is_awaited || was_serving != account.is_serving) account.awaited = 0;
+    if (!is_awaited) continue;
+    account.awaited += passed.seconds();
+    hold_ups_.push_back({key.first, key.second, account.awaited, !members[rank]});
+    const bool may_compute = cause == Cost::stall && account.awaited <= account.micro_batch_seconds;
+    if (!account.is_serving && !may_compute) charged.insert(key);
   }
+  double cost = passed.seconds() / static_cast<double>(std::max<size_t>(charged.size(), 1));
+  // The job has not stood still if most nodes are computing the last blocks of a pass.
+  if (cause == Cost::stall)
+    cost *= std::min(1.0, waiting / static_cast<double>(members.size() - 1));
   for (const Key& key : charged) {
     Account& account = accounts_[key];
-    if (cause == Cost::silence) account.silences += cost;
-    if (cause == Cost::silence && account.silences <= patience.silence.seconds()) continue;
-    account.balance -= cost / static_cast<double>(charged.size());
+    account.balance -= cost;
     account.longest_stall = std::max(account.longest_stall, account.stall += cost);
     // The pause that follows a removal is the smaller part of its cost.
     if (!account.left_at && account.cause != Cost::slowdown) account.cause = cause;
   }
   for (size_t rank = 0; rank < members.size(); ++rank) {
     Account& account = accounts_[members_[rank]];
-    const bool serves = members[rank].value_or(0) & kServing;
-    account.serving = serves && waiting > 0 ? account.serving + passed.seconds() : 0;
-    if (serves || charged.contains(members_[rank])) continue;
+    if (account.is_serving || charged.contains(members_[rank])) continue;
     account.stall = 0;
     if (!has_steps_ && (members[rank].value_or(0) & kProgressing))
       account.share = 1.0 / static_cast<double>(members.size());
-    credit(members_[rank], passed.seconds(), patience.hang);
+    credit(members_[rank], passed.seconds(), hang_limit);
   }
 }
 
@@ -144,17 +153,22 @@ void Accounts::credit(const Key& key, double seconds, Duration hang) {
     account.best_balance = account.balance = std::max(account.balance, kFirstCredit);
   const double saved =
       account.share < 1 ? seconds * account.share / (1 - account.share) : kMostCredit;
-  // The nodes of a machine share the cost of a fault that they have together, and so the limit.
-  const auto nodes = static_cast<double>(std::ranges::count(members_, key.first, &Key::first));
-  const double most = std::max(kMostCredit / nodes, kFirstCredit + hang.seconds());
+  const double most = std::max(kMostCredit / nodes_on(key.first), kFirstCredit + hang.seconds());
   account.balance = std::min(account.balance + saved, most);
   account.best_balance = std::max(account.best_balance, account.balance);
 }
 
-void Accounts::charge_service(uint64_t machine, NodeId node) {
+void Accounts::settle(uint64_t machine, NodeId node) {
   Account& account = accounts_[{machine, node}];
-  if (account.serving > 0) account.cause = Cost::stall;
-  account.balance -= std::exchange(account.serving, 0);
+  if (account.is_serving && account.awaited > 0) {
+    account.cause = Cost::stall;
+    account.balance -= std::exchange(account.awaited, 0);
+  }
+  if (!account.has_worked) {
+    account.balance = std::min(account.balance, account.best_balance - kLeastCostOfFailure);
+  } else if (!std::exchange(account.has_ever_gone, true) && account.has_failed()) {
+    account.balance += account.longest_stall;
+  }
 }
 
 // The debt grows even if that has cost little, because each try restarts processes and makes news.
@@ -197,14 +211,24 @@ std::string Accounts::explain(const Member& node, Instant now) const {
       minutes);
 }
 
-std::optional<NodeId> Accounts::member_to_dismiss() const {
-  for (const Key& key : members_) {
+// It must owe as much as a hang costs. Its own stalls may be a warm-up, and if most members have
+// some, it may just have had several in a row. So its process must have lost many times both.
+std::vector<NodeId> Accounts::members_to_dismiss() const {
+  std::vector<double> stalls;
+  for (const Key& key : members_) stalls.push_back(accounts_.at(key).longest_stall);
+  std::ranges::sort(stalls);
+  const auto culprit = std::ranges::find_if(members_, [&](const Key& key) {
     const Account& account = accounts_.at(key);
-    const double loss = account.best_balance - account.balance;
-    if (account.balance < -kMostDebt && loss > kStallsOfWarmUp * account.longest_stall)
-      return key.second;
+    const double stall = account.longest_stall + stalls[(stalls.size() - 1) / 2];
+    return account.balance < -kMostDebt / nodes_on(key.first) &&
+           account.best_balance - account.balance > kStallsByChance * stall;
+  });
+  std::vector<NodeId> debtors;
+  for (const Key& key : members_) {
+    if (culprit != members_.end() && key.first == culprit->first && accounts_.at(key).balance < 0)
+      debtors.push_back(key.second);
   }
-  return std::nullopt;
+  return debtors;
 }
 
 std::vector<Debt> Accounts::debts(Instant now) const {

@@ -4,11 +4,14 @@
 //
 //  - While the job stands still, the time is charged to the nodes that it is waiting for: silent
 //    ones, else those that are getting the model, else busy ones, else those that have just joined
-//    or gone. Work for the whole job, such as the writer's, is free unless it never ends.
+//    or gone. Work that another node would have to do instead is free: a micro-batch for its usual
+//    time, and the writer's code or an evaluation unless it never ends.
 //  - At all other times, a node that does a share s of the work is credited s / (1 - s) of the
 //    time, because the others would need that much longer. So stalls that all nodes have alike, as
 //    for compiling, put nobody in debt.
 //  - Only work pays a debt. Waiting does not, so each failure leads to a longer wait.
+//  - The first time that a node goes after it has worked, its longest stall cannot put it in debt.
+//    One hang or silence says little about it, and the job's own limit has decided what that costs.
 //
 // Each node of a machine has its own balance, so that a broken GPU cannot live on its neighbours'
 // work. The leader keeps the accounts, and its heartbeats take the debts to its successor.
@@ -39,6 +42,14 @@ struct Debt {
   Duration absent;  // since it was last a member
 };
 
+// A member for which the job stands still.
+struct HoldUp {
+  uint64_t machine = 0;
+  NodeId node;
+  double seconds = 0;  // so far
+  bool is_silent = false;
+};
+
 class Accounts {
  public:
   // A node has at least the first of these once it has done some work, so that its first join and
@@ -52,17 +63,14 @@ class Accounts {
   void on_membership(const Membership& membership, Instant now);
   // Until this is called, all members have equal shares.
   void on_step(const StepSample& step);
-  // How long the job chooses to wait for a node, which is long if its processes start slowly. So
-  // much of a node's silences is free, and a node that works can always save up for one hang.
-  struct Patience {
-    Duration silence, hang;
-  };
-  // `members` is by rank, and empty for one that is silent.
+  // `members` is by rank, and empty for one that is silent. A node that works can always save up
+  // for one hang.
   void on_tick(std::span<const std::optional<Activities>> members, Duration passed,
-               Patience patience);
-  // Its work for the whole job has hung. A leader must call this for itself before its last
-  // heartbeat, because its successor has not counted that time.
-  void charge_service(uint64_t machine, NodeId node);
+               Duration hang_limit);
+  const std::vector<HoldUp>& hold_ups() const { return hold_ups_; }  // at the latest tick
+  // Its process goes. A leader that hangs must call this for itself before its last heartbeat,
+  // because its successor has not counted that time.
+  void settle(uint64_t machine, NodeId node);
   // It has made the steps longer, by so much altogether. That cancels its credit. Even 0 s cost
   // the minimum, which grows each time, so that a machine cannot come and go without pause.
   void charge_slowdown(NodeId node, double seconds);
@@ -72,8 +80,8 @@ class Accounts {
   // Whether that wait is for its failures, rather than for a machine that was merely too slow.
   bool bars(uint64_t machine, NodeId node, Instant now) const;
   std::string explain(const Member& node, Instant now) const;  // REQUIRES: bars()
-  // A member that keeps costing more than it saves, by more than a warm-up could explain.
-  std::optional<NodeId> member_to_dismiss() const;
+  // The debtors of a machine on which one keeps costing more than chance could explain.
+  std::vector<NodeId> members_to_dismiss() const;
 
   std::vector<Debt> debts(Instant now) const;  // of members, and of nodes that must wait
   void adopt(std::span<const Debt> debts, Instant now);
@@ -83,21 +91,22 @@ class Accounts {
   struct Account {
     double balance = kFirstCredit;
     Cost cause = Cost::change;
-    bool has_ever_worked = false;
+    bool has_ever_worked = false, has_ever_gone = false;
     double slowdowns = 0;  // what it has been charged for them
-    double silences = 0;   // for how long the job has waited in them
     std::optional<Instant> left_at = {};
     // Of its latest process.
     uint64_t instance = 0;
     bool has_worked = false;
-    double serving = 0;  // for how long the job has now waited for such work
-    double share = 0, best_balance = 0, stall = 0, longest_stall = 0;
+    double awaited = 0;  // for how long the job has now waited for it
+    bool is_serving = false;
+    double share = 0, micro_batch_seconds = 0;
+    double best_balance = 0, stall = 0, longest_stall = 0;  // the stalls as they were charged
 
+    bool has_failed() const { return balance < 0 && cause != Cost::slowdown; }
     // Once it is in debt, all that its latest process has lost counts, because the next try will
     // probably cost as much.
     double debt() const {
-      const bool counts_loss = balance < 0 && cause != Cost::slowdown;
-      return std::max(-balance, 0.0) + (counts_loss ? std::max(best_balance, 0.0) : 0);
+      return std::max(-balance, 0.0) + (has_failed() ? std::max(best_balance, 0.0) : 0);
     }
   };
 
@@ -105,11 +114,16 @@ class Accounts {
   std::vector<size_t> awaited(std::span<const std::optional<Activities>> members,
                               Cost& cause) const;
   void credit(const Key& key, double seconds, Duration hang);
+  // The nodes of a machine share the cost of a fault that they have together, and so its limits.
+  double nodes_on(uint64_t machine) const {
+    return static_cast<double>(std::ranges::count(members_, machine, &Key::first));
+  }
 
   const ClusterSabotage sabotage_;
   std::map<Key, Account> accounts_;
   std::vector<Key> members_;  // by rank
   std::set<Key> changed_;     // they have joined or gone, and the job has not progressed since
+  std::vector<HoldUp> hold_ups_;
   bool has_steps_ = false;
 };
 

@@ -181,8 +181,8 @@ void ClusterStateMachine::keep_accounts(Instant now) {
     members.push_back(is_silent ? std::nullopt : std::optional(status_.activities_of(member.node)));
   }
   accounts_.on_tick(members, options_.heartbeat,
-                    {std::min(options_.replacement_time, options_.silence_limit),
-                     hang_detector_.limits.of_micro_batch()});
+                    hang_detector_.limit_of(WorkerSample::State::micro_batch));
+  node_.on_hold_ups(accounts_.hold_ups());
 }
 
 Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {

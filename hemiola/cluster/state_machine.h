@@ -78,6 +78,8 @@ struct NodeLink {
   Coordinator::Drainer drain = [](auto) { return Drain::complete; };
   // On the leader, with each heartbeat at which machines were judged.
   std::function<void(std::vector<standbys::Standing>)> on_standings = [](auto) {};
+  // On the leader, with each heartbeat at which it keeps the accounts.
+  std::function<void(std::vector<HoldUp>)> on_hold_ups = [](auto) {};
 };
 
 class ClusterStateMachine : public StateMachine {

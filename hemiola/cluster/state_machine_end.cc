@@ -154,7 +154,7 @@ void ClusterStateMachine::leave_if_in_the_way(Instant now, Outbox& out) {
   if (action == HangDetector::Action::none) return;
   if (action == HangDetector::Action::exit) return end_as_hung(out);
   if (!std::exchange(was_hung_, true)) {
-    if (coordinates()) accounts_.charge_service(options_.domain.machine, options_.self);
+    if (coordinates()) accounts_.settle(options_.domain.machine, options_.self);
     // The doubled limit and that debt must arrive while this node still has its place.
     return send_heartbeats(now, out);
   }

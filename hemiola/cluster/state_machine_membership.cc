@@ -89,7 +89,7 @@ void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Out
                      now + kWaitToReportLoadFailure};
     return report_load_failure(now, out);
   }
-  if (options_.has_steps) hang_detector_.limits.allow_for_warm_up(now - joining_.waiting_since);
+  if (options_.has_steps) hang_detector_.warm_up = now - joining_.waiting_since;
   const Duration took = options_.age_of_process + (now - joining_.waiting_since);
   joining_.waits_for_others = wait_for_others(took, prepared.least_wait_for_others);
   const bool reaches_leader = coordinates() || connections_.is_connected(leader());

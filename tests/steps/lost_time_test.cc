@@ -1,11 +1,12 @@
-// Lost time as an oracle: one machine of four has a lasting fault, and over a day the job must take
-// nearly as many steps as the other three would alone. A machine that is only preempted, and a job
-// that is only awkward, must keep all their machines.
+// Lost time as an oracle: one machine of four has a lasting fault, and over an hour and over a day
+// the job must take nearly as many steps as the other three would alone. A machine that is only
+// preempted, and a job that is only awkward, must keep all their machines.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <map>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -55,7 +56,9 @@ double speed_with(Fault fault, uint64_t seed, double duration,
   }();
   Random random(mix(seed, fault));
   // Nothing tells the writer's stalls from its evaluations.
-  const size_t bad = fault == kStalls ? 1 + random.below(3) : random.below(4);
+  size_t bad = fault == kStalls ? 1 + random.below(3) : random.below(4);
+  // For the same reason its own code may take half an hour, which only a day can absorb.
+  if (fault == kHangsInUpdate && duration < kDay && bad == 0) bad = 1;
   const double chance = std::array{1.0, 0.2, 0.02}[random.below(3)];
   const double stall = random.uniform(5, 55), period = random.uniform(10, 200);
   bool has_begun = false;
@@ -105,6 +108,71 @@ TEST(LostTime, Over_a_day_a_machine_with_a_lasting_fault_costs_at_most_three_hun
   }
 }
 
+// The fault begins after up to an hour of good work, whose credit the machine may use up.
+TEST(LostTime, In_its_first_hour_a_lasting_fault_costs_at_most_an_eighth) {
+  for (const uint64_t seed : seeds(kFaults, 5 * kFaults)) {
+    const std::string replay_hint = replay(seed);
+    const double speed = speed_with(static_cast<Fault>(seed % kFaults), seed, kHour);
+    std::printf("  fault %lu: %.1f %%\n", seed % kFaults, 100 * speed);
+    EXPECT_GE(speed, 0.875) << replay_hint;
+  }
+}
+
+// Over a job of one hour, relative to three healthy machines. The last `stalling` of the machines
+// sleep for 25 s after every twentieth step, each at another time.
+double speed_with_stalls(size_t stalling, uint32_t nodes) {
+  FleetJob job{.machines = std::vector(3, FleetMachine{.nodes = nodes}),
+               .values = 64,
+               .micro_batches = 12 * nodes,
+               .micro_batch_seconds = 0.15};
+  double step_of_three = 0, speed = 0;
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) { step_of_three = fleet.measure(60); });
+  job.machines.resize(3 + stalling, job.machines[0]);
+  std::vector<uint64_t> updates(job.machines.size());
+  job.before_work = [&](Run& run, size_t machine, FleetWork work) {
+    if (machine < 3 || work != FleetWork::update) return;
+    if (updates[machine]++ / nodes % 20 == 22 - machine) run.spend(25);
+  };
+  UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+    speed = static_cast<double>(fleet.steps_in(kHour)) * step_of_three / kHour;
+    for (size_t m = 0; m < job.machines.size(); ++m) EXPECT_EQ(fleet.takes_part(m), m < 3) << m;
+  });
+  std::printf("  %zu stalling, %u nodes each: %.1f %%\n", stalling, nodes, 100 * speed);
+  return speed;
+}
+
+TEST(LostTime, A_job_of_one_hour_keeps_93_percent_of_its_speed_beside_a_machine_that_stalls) {
+  EXPECT_GE(speed_with_stalls(1, 1), 0.93);
+}
+
+TEST(LostTime, Stalls_are_not_excused_by_the_nodes_of_the_same_machine_or_by_a_second_machine) {
+  EXPECT_GE(speed_with_stalls(1, 4), 0.93);
+  EXPECT_GE(speed_with_stalls(2, 1), 0.86);
+}
+
+TEST(LostTime, One_hang_costs_a_minute_and_no_machine_even_after_a_visitor_that_started_slowly) {
+  for (const size_t victim : {0, 1}) {
+    FleetJob job = job_of(5, 1);
+    job.machines[4].warm_up_seconds = 90;
+    job.machines[4].comes_later = true;
+    bool hangs = false;
+    job.before_work = [&](hemiola::Run& run, size_t machine, FleetWork work) {
+      if (machine == victim && work == FleetWork::micro_batch && std::exchange(hangs, false))
+        run.spend(kHour);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      fleet.add(4);
+      while (!fleet.takes_part(4)) fleet.steps_in(1);
+      fleet.ask_to_leave(4);
+      fleet.steps_in(10);
+      hangs = true;
+      fleet.steps_in(300);
+      EXPECT_NEAR(fleet.longest_step(), 65, 5) << victim;
+      EXPECT_TRUE(fleet.takes_part(victim)) << victim;
+    });
+  }
+}
+
 TEST(LostTime, A_machine_that_is_preempted_again_and_again_stays_welcome) {
   for (const uint64_t seed : seeds(2, 20))
     EXPECT_GE(speed_with(kIsPreempted, seed, 3 * kHour), 1.2) << replay(seed);
@@ -133,6 +201,42 @@ TEST(LostTime, An_awkward_job_loses_no_node) {
     UnequalFleet::run(job, [&](UnequalFleet& fleet) {
       fleet.steps_in(3 * kHour);
       EXPECT_EQ(fleet.generation(), 1u) << replay(seed);
+    });
+  }
+}
+
+// In each of these jobs some node keeps the others waiting for much of the time.
+TEST(LostTime, Healthy_jobs_that_are_slow_large_or_noisy_lose_no_node_in_an_hour) {
+  enum Trait : uint64_t { kCompiles, kCollectsGarbage, kEvaluates, kSaves, kHasLongTails, kTraits };
+  const std::pair<size_t, uint32_t> fleets[] = {{2, 1}, {4, 1}, {3, 4}, {12, 1}};
+  for (const uint64_t seed : seeds(4 * kTraits, 16 * kTraits)) {
+    const uint64_t trait = seed % kTraits;
+    const auto [machines, nodes] = fleets[seed / kTraits % 4];
+    const auto all_nodes = static_cast<uint32_t>(machines) * nodes;
+    Random random(seed);
+    FleetJob job{.values = 64,
+                 .micro_batches = trait == kHasLongTails ? all_nodes + 1 : 4 * all_nodes,
+                 .micro_batch_seconds = trait == kHasLongTails ? 10 : 0.5,
+                 .seed = seed};
+    for (size_t m = 0; m < machines; ++m)
+      job.machines.push_back({.speed = random.uniform(0.8, 1.2), .nodes = nodes});
+    std::map<const hemiola::Run*, std::pair<Awkward, uint64_t>> processes;
+    job.before_work = [&](hemiola::Run& run, size_t, FleetWork work) {
+      auto& [awkward, updates] =
+          processes.try_emplace(&run, Awkward(mix(seed, processes.size())), 0).first->second;
+      if (trait == kCompiles && work == FleetWork::micro_batch)
+        run.spend(awkward.next_compilation() * 0.15);
+      if (work != FleetWork::update) return;
+      if (trait == kCollectsGarbage && random.chance(0.05)) run.spend(random.uniform(1, 15));
+      if (++updates % 20 != 0) return;
+      if (trait == kSaves && run.is_writer()) run.spend(90);
+      if (trait != kEvaluates) return;
+      for ([[maybe_unused]] const Examples block : run.blocks(1, 1)) run.spend(40);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      const uint64_t steps = fleet.steps_in(kHour);
+      EXPECT_EQ(fleet.generation(), 1u) << "trait " << trait << ", " << all_nodes << " nodes, "
+                                        << steps << " steps; " << replay(seed);
     });
   }
 }

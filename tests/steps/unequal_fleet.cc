@@ -16,6 +16,20 @@ namespace {
 struct ScriptHasEnded {};
 struct JobHasEnded {};
 
+// Tells the cluster after some time that the process is prepared, as a real node does. It takes the
+// place of a state machine that simulated nodes do not have.
+struct WarmUp : StateMachine {
+  WarmUp(StateMachine& its, Duration time) : cluster(its), length(time) {}
+  void on(Event& event, Instant now, Outbox& out) override {
+    if (!std::exchange(has_begun, true)) out.wake_at(StateMachineId::link, now + length, 0);
+    Event prepared = Prepared{};
+    if (std::holds_alternative<TimerFired>(event)) cluster.on(prepared, now, out);
+  }
+  StateMachine& cluster;
+  Duration length;
+  bool has_begun = false;
+};
+
 }  // namespace
 
 UnequalFleet::UnequalFleet(FleetJob job) : job_(std::move(job)), computed_(job_.machines.size()) {
@@ -119,6 +133,8 @@ std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> UnequalFl
   const bool has_only_exact_steps = !job_.has_table && job_.scheme.empty();
   cluster.replacement_time = has_only_exact_steps ? kSilenceInExactSteps : kShortestReplacementTime;
   cluster.sabotage = job_.sabotage;
+  const Duration warm_up = seconds(job_.machines[machine].warm_up_seconds);
+  cluster.loads_data_first = warm_up > Duration{};
   const bool joins_later = processes_.size() >= first_nodes_;
   auto& process = *processes_.emplace_back(std::make_unique<runtime::SimulatedNode>(
       setup_,
@@ -129,7 +145,12 @@ std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> UnequalFl
           .cluster = cluster,
           .attachment = {.flags = setup_.flags, .joins_later = joins_later, .steps = job_.tuning},
           .transfer = job_.transfer}));
-  return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
+  auto core = process.take_core();
+  if (cluster.loads_data_first) {
+    core->add(StateMachineId::link,
+              std::make_unique<WarmUp>(*core->machine(StateMachineId::cluster), warm_up));
+  }
+  return {std::move(core), [&process](WorkerPort& port) { process.serve(port); }};
 }
 
 // Only the first few values change, because the others are there to load the links.

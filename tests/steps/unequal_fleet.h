@@ -21,6 +21,7 @@ struct FleetMachine {
   double up = 1000 * kMegabit, down = 1000 * kMegabit;
   Duration latency = microseconds(50);  // its part of one way
   uint32_t nodes = 1;
+  double warm_up_seconds = 0;  // of each process, before it asks to be admitted
   bool is_launchers = false;
   bool comes_later = false;  // see UnequalFleet::add(); such machines must be the last
 };

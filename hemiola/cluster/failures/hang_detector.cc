@@ -31,14 +31,15 @@ void HangLimits::merge(const HangLimits& other) {
   std::ranges::transform(doubled, other.doubled, doubled.begin(), std::ranges::max);
 }
 
-void HangLimits::allow_for_warm_up(Duration took) {
-  raise_limit(measured, WorkerSample::State::micro_batch, took + took);
+Duration HangDetector::limit_of(WorkerSample::State work) const {
+  return std::max(seconds(limits.measured.at(static_cast<size_t>(work))),
+                  work == WorkerSample::State::micro_batch ? warm_up + warm_up : Duration{});
 }
 
 Duration HangDetector::limit_of(const Worker& worker) const {
   const auto kind = static_cast<size_t>(worker.sample.state);
   if (kind >= limits.measured.size() || limits.measured[kind] == 0) return options_.hang_limit;
-  return std::min(seconds(std::max(limits.measured[kind], worker.doubled_limits[kind])),
+  return std::min(std::max(limit_of(worker.sample.state), seconds(worker.doubled_limits[kind])),
                   options_.hang_limit);
 }
 
@@ -50,7 +51,7 @@ HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples,
   for (size_t w = 0; w < samples.size(); ++w) {
     Worker& worker = workers_[w];
     const WorkerSample before = std::exchange(worker.sample, samples[w]);
-    const auto& [progress, state] = worker.sample;
+    const auto& [progress, state, evaluates] = worker.sample;
     if (progress != before.progress || state != before.state) {
       raise_limit(limits.measured, before.state,
                   Duration{HangLimits::kFactor * worker.unchanged.ns});
@@ -63,7 +64,7 @@ HangDetector::Verdict HangDetector::judge(std::span<const WorkerSample> samples,
       activities_ |= kProgressing;
       continue;
     }
-    activities_ |= state == waiting ? kWaiting : state >= writing ? kServing : kBusy;
+    activities_ |= state == waiting ? kWaiting : state >= writing || evaluates ? kServing : kBusy;
     worker.unchanged = worker.unchanged + options_.heartbeat;
     if (state != waiting) judge_busy(worker, job, verdict);
   }

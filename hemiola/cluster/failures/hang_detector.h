@@ -36,6 +36,7 @@ struct WorkerSample {
   };
   uint64_t progress = 0;  // changes with every step and call
   State state = State::waiting;
+  bool evaluates = false;  // in any loop over blocks that does not train
 };
 
 // A set of what some workers have done since the previous sample. Those without progress have
@@ -60,13 +61,7 @@ struct HangLimits {
   // These apply only to work that begins later, because the nodes of a machine hang together.
   ByWork doubled = {};
 
-  // A program may compile again, for a micro-batch of a new shape. That needs less of a margin,
-  // because the warm-up was the worst case, and was measured on every machine.
-  void allow_for_warm_up(Duration took);
   void merge(const HangLimits& other);
-  Duration of_micro_batch() const {
-    return seconds(measured[static_cast<size_t>(WorkerSample::State::micro_batch)]);
-  }
 };
 
 class HangDetector {
@@ -94,7 +89,11 @@ class HangDetector {
   Verdict judge(std::span<const WorkerSample> workers, Job job);
 
   Activities activities() const { return activities_; }
+  Duration limit_of(WorkerSample::State work) const;  // before any doubling
   HangLimits limits;
+  // Of this process. It may compile again, for a micro-batch of a new shape, and gets twice as long
+  // for that. The time may also have gone into loading data, so it says nothing about other nodes.
+  Duration warm_up;
 
  private:
   // How long a condition has held without progress.

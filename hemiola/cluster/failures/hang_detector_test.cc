@@ -51,7 +51,7 @@ TEST_F(HangDetectorTest,
 
 TEST_F(HangDetectorTest, A_micro_batch_may_take_twice_as_long_as_a_warm_up) {
   worker_.state = WorkerSample::State::micro_batch;
-  detector_.limits.allow_for_warm_up(seconds(120));
+  detector_.warm_up = seconds(120);
   EXPECT_EQ(stall(240, kWaiting), (Seconds{60, 240}));
   EXPECT_EQ(action_, Action::leave);
 }

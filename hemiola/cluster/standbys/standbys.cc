@@ -177,10 +177,12 @@ void Standbys::bar_debtors(const std::map<NodeId, Join>& joining, Instant now, O
   }
 }
 
-std::optional<NodeId> Standbys::debtor_to_dismiss(uint32_t min_nodes) const {
-  const auto node = accounts_.member_to_dismiss();
-  if (!node || options_.admits_all || membership_.nodes() <= min_nodes) return std::nullopt;
-  return membership_.members[*membership_.rank_of(*node)].is_launchers ? std::nullopt : node;
+std::vector<NodeId> Standbys::debtors_to_dismiss(uint32_t min_nodes) const {
+  std::vector<NodeId> nodes = accounts_.members_to_dismiss();
+  if (nodes.empty() || options_.admits_all || membership_.nodes() <= min_nodes) return {};
+  nodes.resize(std::min<size_t>(nodes.size(), membership_.nodes() - min_nodes));
+  return membership_.members[*membership_.rank_of(nodes[0])].is_launchers ? std::vector<NodeId>()
+                                                                          : nodes;
 }
 
 void Standbys::on_join(NodeId node, const Join& join, Instant now, Outbox& out) {
@@ -330,7 +332,7 @@ Standbys::Changes Standbys::update(const std::map<NodeId, Join>& joining,
                                    const CatchUp& catch_up, Instant now, Outbox& out) {
   const uint32_t min_nodes = std::max({options_.min_nodes, state.nodes_for_tables, 1u});
   bar_debtors(membership_.nodes() < min_nodes ? std::map<NodeId, Join>() : joining, now, out);
-  if (const auto debtor = debtor_to_dismiss(min_nodes)) return {.dismissed = {*debtor}};
+  if (auto debtors = debtors_to_dismiss(min_nodes); !debtors.empty()) return {std::move(debtors)};
   // Without steps, a program need not loop over blocks at all, and nobody may wait for that.
   is_judging_ = options_.has_steps || (last_step_at_ && now - *last_step_at_ < kLongestGap);
   if (!is_judging_) return {};

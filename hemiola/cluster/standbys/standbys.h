@@ -91,7 +91,7 @@ class Standbys {
   void bar_if_in_debt(const Join& join, Instant now, Outbox& out);
   void bar_debtors(const std::map<NodeId, Join>& joining, Instant now,
                    Outbox& out);  // and no others
-  std::optional<NodeId> debtor_to_dismiss(uint32_t min_nodes) const;
+  std::vector<NodeId> debtors_to_dismiss(uint32_t min_nodes) const;
   // The machines that are there, in the order of Fleet::machines.
   std::vector<MachineId> take_census(const std::map<NodeId, Join>& joining,
                                      const std::set<NodeId>& leaving);

@@ -71,7 +71,7 @@ WorkerSample MeteredWorker::sample(bool is_writer) const {
     }
     return sampled_->is_loading ? loading : is_writer ? writing : update;
   };
-  return {sampled_->progress, state()};
+  return {sampled_->progress, state(), sampled_->activity == record::Activity::evaluating};
 }
 
 void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
