@@ -169,10 +169,19 @@ struct JobProgress {
     std::string verdict;
     auto fields() { return std::tie(id, share, bytes_per_second, verdict); }
   };
+  // A node for which the job stands still. The leader repeats it for as long as that lasts.
+  struct HoldUp {
+    uint64_t machine = 0;
+    uint32_t node = 0, seconds = 0;
+    bool is_silent = false;
+    auto fields() { return std::tie(machine, node, seconds, is_silent); }
+  };
   LiveState live;
   bool wants_bar = false;
   std::vector<Machine> machines;
-  auto fields() { return std::tie(live, wants_bar, machines); }
+  std::vector<HoldUp> hold_ups = {};
+  std::optional<uint32_t> live_age = 0;  // in seconds; empty if this leader has no `live` yet
+  auto fields() { return std::tie(live, wants_bar, machines, hold_ups, live_age); }
 };
 
 // What the nodes have written. Events are whole lines.

@@ -16,8 +16,8 @@ namespace hemiola::fleet {
 namespace {
 
 const char* state_name(MachineState state) {
-  constexpr std::array kNames = {"training", "starting", "joining", "standby", "waiting",
-                                 "silent",   "leaving",  "left",    "lost",    "refused"};
+  constexpr std::array kNames = {"training", "starting", "joining", "standby", "waiting", "silent",
+                                 "frozen",   "leaving",  "left",    "lost",    "refused"};
   static_assert(kNames.size() == static_cast<size_t>(MachineState::refused) + 1);
   return kNames.at(static_cast<size_t>(state));
 }
@@ -38,9 +38,30 @@ std::string headline(const JobStatus& status) {
       if (live->seconds_left > 0) parts.push_back(human_seconds(live->seconds_left) + " left");
     }
   }
+  std::vector<std::string> awaited;
+  for (const MachineStatus& m : status.machines) {
+    if (m.awaited_seconds) awaited.push_back(m.name);
+  }
+  if (!awaited.empty()) parts.push_back(fmt::format("waiting for {}", fmt::join(awaited, ", ")));
   const auto& age = status.checkpoint_age;
   parts.push_back(age ? "checkpoint " + human_seconds(std::ceil(*age)) + " ago" : "no checkpoint");
   return fmt::format("{}\n", fmt::join(parts, "  "));
+}
+
+void add_hold_up(MachineStatus& machine, const JobProgress::HoldUp& hold_up) {
+  if (hold_up.is_silent) std::erase(machine.training_nodes, hold_up.node);
+  if (machine.state == MachineState::training && machine.training_nodes.empty())
+    machine.state = MachineState::silent;
+  if (machine.awaited_seconds >= hold_up.seconds) return;
+  machine.awaited_seconds = hold_up.seconds;
+  machine.reason = fmt::format("the job has waited {} for node {}", human_seconds(hold_up.seconds),
+                               hold_up.node);
+}
+
+std::string nodes_text(const MachineStatus& m) {
+  const size_t all = m.nodes.size(), training = m.training_nodes.size();
+  return training > 0 && training < all ? fmt::format("{} of {}", training, all)
+                                        : std::to_string(all);
 }
 
 Json or_null(std::optional<double> number) { return number ? Json(*number) : Json(); }
@@ -55,7 +76,15 @@ std::string reason_in(const std::string& verdict) {
 
 // The leader's shares are those of its last steps, which may have had other machines.
 void JobStatus::add(const JobProgress& progress) {
-  live = progress.live;
+  constexpr double kOutdatedSeconds = 5;  // the leader would have repeated a hold-up by then
+  for (const JobProgress::HoldUp& hold_up : progress.hold_ups) {
+    const auto machine = std::ranges::find_if(machines, [&](const MachineStatus& m) {
+      return m.domain == hold_up.machine && std::ranges::contains(m.nodes, hold_up.node);
+    });
+    if (machine != machines.end() && live_age < kOutdatedSeconds) add_hold_up(*machine, hold_up);
+  }
+  if (progress.live_age) live = progress.live;
+  live_age += progress.live_age.value_or(0);
   const auto members = std::ranges::count(machines, MachineState::training, &MachineStatus::state);
   for (MachineStatus& machine : machines) {
     const bool trains = machine.state == MachineState::training;
@@ -76,7 +105,7 @@ std::string status_text(const JobStatus& status) {
   using Row = std::array<std::string, 6>;
   std::vector<Row> rows = {{"machine", "nodes", "state", "share", "link", ""}};
   for (const MachineStatus& m : status.machines) {
-    rows.push_back({m.name, fmt::format("{}", m.nodes.size()), state_name(m.state),
+    rows.push_back({m.name, nodes_text(m), state_name(m.state),
                     m.share ? fmt::format("{:3.0f} %", 100 * *m.share) : "",
                     m.bytes_per_second ? human_bandwidth(*m.bytes_per_second) : "",
                     m.reason.substr(0, m.reason.find('\n'))});
@@ -96,12 +125,15 @@ std::string status_text(const JobStatus& status) {
 std::string status_json(const JobStatus& status) {
   Json::Array machines;
   for (const MachineStatus& m : status.machines) {
-    machines.emplace_back(Json::Object{{"name", m.name},
-                                       {"nodes", Json::Array(m.nodes.begin(), m.nodes.end())},
-                                       {"state", state_name(m.state)},
-                                       {"share", or_null(m.share)},
-                                       {"bytes_per_second", or_null(m.bytes_per_second)},
-                                       {"reason", m.reason}});
+    machines.emplace_back(Json::Object{
+        {"name", m.name},
+        {"nodes", Json::Array(m.nodes.begin(), m.nodes.end())},
+        {"training_nodes", Json::Array(m.training_nodes.begin(), m.training_nodes.end())},
+        {"state", state_name(m.state)},
+        {"awaited_seconds", or_null(m.awaited_seconds)},
+        {"share", or_null(m.share)},
+        {"bytes_per_second", or_null(m.bytes_per_second)},
+        {"reason", m.reason}});
   }
   const LiveState live = status.live.value_or(LiveState());
   return to_text(Json::Object{{"job", status.job},

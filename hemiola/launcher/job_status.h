@@ -17,6 +17,7 @@ enum class MachineState : uint8_t {
   standby,
   waiting,
   silent,
+  frozen,
   leaving,
   left,
   lost,
@@ -30,6 +31,8 @@ struct MachineStatus {
   std::vector<uint32_t> nodes = {};
   uint64_t domain = 0;  // FailureDomain::machine
   std::optional<double> share = {}, bytes_per_second = {};
+  std::vector<uint32_t> training_nodes = {};
+  std::optional<double> awaited_seconds = {};  // for how long the job has stood still for it
 };
 
 struct JobStatus {
@@ -40,7 +43,7 @@ struct JobStatus {
   std::vector<MachineStatus> machines = {};
   double live_age = 0;  // in seconds
 
-  // Adds what only the leader knows.
+  // Adds what only the leader knows. REQUIRES: `live_age` is the age of that message.
   void add(const JobProgress& progress);
 };
 

@@ -139,15 +139,14 @@ MachineStatus Roster::describe(const Machine& machine) const {
     const NodeReport& report = p.state.report;
     const bool is_participant =
         membership_.has(NodeId{node}, p.state.instance) && !p.state.becomes_standby();
-    if (is_participant && !membership_.leaves(NodeId{node})) {
-      set(training, "");
-    } else {
-      idle.push_back(node);
-    }
-    if (status.state == training) continue;
+    const bool trains = is_participant && !membership_.leaves(NodeId{node}) && !p.state.suspended;
+    (trains && !is_silent(machine) ? status.training_nodes : idle).push_back(node);
+    if (trains) continue;
     if (report.awaits_code && report.outcome) {
       set(refused, first_line(report.outcome->reason));
-    } else if (is_participant) {
+    } else if (p.state.suspended) {
+      set(frozen, "its process is stopped, as by SIGSTOP");
+    } else if (is_participant || (report.advanced && !machine.is_dismissed)) {
       set(leaving, "");
     } else if (!report.standby.empty() || machine.is_dismissed) {
       set(standby, reason_in(report.standby));
@@ -160,8 +159,11 @@ MachineStatus Roster::describe(const Machine& machine) const {
       set(starting, "its program has not called join() yet");
     }
   }
-  if (!idle.empty() && status.state == training)
-    status.reason = fmt::format("except for node {}", fmt::join(idle, ", node "));
+  if (!status.training_nodes.empty()) {
+    const std::string why = status.reason.empty() ? "" : ": " + status.reason;
+    set(training,
+        idle.empty() ? "" : fmt::format("except for node {}{}", fmt::join(idle, ", node "), why));
+  }
   if (machine.status.is_uploading && status.state == training)
     status.reason = "it is sending files to the launcher";
   if (!machine.is_admitted) set(starting, "its links are being tested");

@@ -159,7 +159,8 @@ TEST(Roster, A_machine_that_trains_names_its_nodes_that_do_not) {
   EXPECT_EQ(roster.overview().at(0).reason, "");
   roster.on_proposal({1, Generation{1}, {Generation{2}, {members[0]}}}, {});
   EXPECT_EQ(roster.overview().at(0).state, MachineState::training);
-  EXPECT_EQ(roster.overview().at(0).reason, "except for node 1, node 2");
+  EXPECT_EQ(roster.overview().at(0).training_nodes, std::vector{0u});
+  EXPECT_TRUE(roster.overview().at(0).reason.starts_with("except for node 1, node 2: "));
 }
 
 TEST_F(TwinMachines, The_other_machines_learn_of_a_refusal) {

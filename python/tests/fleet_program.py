@@ -76,6 +76,8 @@ def exact_steps():
                     gradient *= float(factor)
                 exact.contribute([gradient], 1)
             weights += exact.result(0)
+            while Path("stalls").exists():
+                work()
         if Path(sys.argv[2], "evaluates").exists():
             list(run.blocks(2, 1))
     model["weights"] = weights

@@ -8,6 +8,7 @@ import re
 import secrets
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -176,6 +177,24 @@ def test_a_job_that_has_lost_most_of_its_machines_is_not_shown_as_training(netwo
     b.vanish()
     c.vanish()
     fleet.wait_until(lambda: "out of contact" in ask(fleet, "status", "run").stdout)
+
+
+def test_the_status_names_whom_the_job_waits_for_and_a_frozen_node(network):
+    fleet = Fleet(network.public("launcher"))
+    a, b = map(network.public, "ab")
+    fleet.listen()
+    fleet.add(a), fleet.add(b)
+
+    def awaited():
+        machines = json.loads(ask(fleet, "status", "run", "--json").stdout)["machines"]
+        return [machine["name"] for machine in machines if machine["awaited_seconds"]]
+
+    (b.disk / "stalls").touch()
+    fleet.wait_until(lambda: awaited() == ["b"])
+    (b.disk / "stalls").unlink()
+    fleet.wait_until(lambda: not awaited())
+    os.kill(*b.processes("python"), signal.SIGSTOP)
+    fleet.wait_until(lambda: states(fleet) == {"a": "training", "b": "frozen"})
 
 
 def test_the_status_follows_a_join_a_loss_and_a_leave_and_the_logs_are_kept(network):

@@ -186,7 +186,8 @@ NodeLink Node::link_for_cluster() {
                     nodes_for_tables(), pauses ? declared().state_bytes(config_.cluster.nodes) : 0};
               },
           .drain = [this](std::span<const NodeId> nodes) { return state_->drain(nodes); },
-          .on_standings = [this](auto standings) { publish(standings); }};
+          .on_standings = [this](auto standings) { publish(standings); },
+          .on_hold_ups = driver_.on_hold_ups};
 }
 
 // The tables may take half of the nodes' room. The leader's share stands for the others'.

@@ -45,6 +45,7 @@ class Node {
     std::optional<record::NodeRecorder::Options> recording = {};
     std::function<double()> unix_time = {};  // in seconds; not needed in a simulation
     std::function<void(const std::vector<standbys::Standing>&)> on_standings = {};
+    std::function<void(std::vector<HoldUp>)> on_hold_ups = [](auto) {};
     // As the launcher last said. Any thread may call it.
     RecordFiles::Refusals refusals = [] { return std::vector<record::RefusedMachine>(); };
   };

@@ -115,6 +115,10 @@ Node::Driver RealNode::driver_for_node() {
           .recording = recording,
           .unix_time = unix_time,
           .on_standings = [this](const auto& standings) { progress_.on_standings(standings); },
+          .on_hold_ups =
+              [this](const auto& hold_ups) {
+                if (supervisor_) progress_.on_hold_ups(*supervisor_, hold_ups);
+              },
           .refusals = [this] { return refusals_in(place_.refusals_file); }};
 }
 
