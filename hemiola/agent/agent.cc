@@ -591,7 +591,7 @@ class Agent {
       const std::string earlier = std::exchange(child.state, child.process->state()).report.standby;
       const std::string& standby = child.state.report.standby;
       if (standby != earlier && std::exchange(last_standby_, standby) != standby)
-        print_to_own_log(safe_for_terminal(standby));
+        print_to_own_log(standby);
       if (child.state.running) continue;
       has_ended = true;
       workspace_->on_process_end(leads_ && child.state.is_graceful() &&
@@ -613,9 +613,8 @@ class Agent {
     Printed printed = output_->take(
         {{copy_of_resumed(), resumed_from_}, {workspace_->path(), launchers_folder_}});
     if (!shares_log() || !policy_.is_attached()) {
-      // The nodes may quote their peers.
-      write_all(STDOUT_FILENO, safe_for_terminal(printed.output));
-      write_all(STDERR_FILENO, safe_for_terminal(printed.errors));
+      print_safely(STDOUT_FILENO, printed.output);
+      print_safely(STDERR_FILENO, printed.errors);
     }
     unsent_.push(std::move(printed));
     while (policy_.is_attached() && !unsent_.empty() && (has_ended || !uplink_.is_congested()))

@@ -37,7 +37,8 @@ void write_all(const net::Fd& file, std::string_view bytes, const std::string& p
 }  // namespace
 
 bool is_shareable(const std::string& relative_path) {
-  return !("/" + relative_path).contains("/.") && !(relative_path + "/").starts_with("runs/");
+  return is_relative_path(relative_path) && !("/" + relative_path).contains("/.") &&
+         !(relative_path + "/").starts_with("runs/");
 }
 
 uint32_t mode_of(const std::string& path) {
@@ -106,7 +107,7 @@ void FolderCopy::write_pack() const {
   Publisher pack(pack_of_copy(path_));
   uint64_t bytes = 0;
   for (const Listing::File& file : listing_.files) {
-    const std::string content = read_regular_file(path_ + "/" + file.path);
+    const std::string content = read_regular_file(path_ / file.path);
     pack.write(content.data(), content.size());
     bytes += content.size();
   }
@@ -115,9 +116,10 @@ void FolderCopy::write_pack() const {
 
 void FolderCopy::require_safe(const Listing::File& file) const {
   if (!is_shareable(file.path))
-    throw Error("the launcher shares " + shown(file.path) + ", which is no permitted path");
-  const std::filesystem::path path = file.path;
-  require_inside(path_, {.folder = path.parent_path(), .files = {{path.filename()}}});
+    throw Error("the launcher shares " + shown(file.path.text()) + ", which is no permitted path");
+  const std::filesystem::path path = file.path.text();
+  require_inside(path_,
+                 {.folder = path.parent_path().string(), .files = {{path.filename().string()}}});
 }
 
 // uv keeps its environment up to date, and runs/ has this machine's checkpoints.
@@ -125,8 +127,9 @@ bool FolderCopy::set_aside_all_but(const Listing& listing) const {
   namespace fs = std::filesystem;
   std::set<fs::path> files, folders;
   for (const Listing::File& file : listing.files) {
-    files.insert(file.path);
-    for (fs::path up = file.path; (up = up.parent_path()).has_relative_path();) folders.insert(up);
+    files.insert(file.path.text());
+    for (fs::path up = file.path.text(); (up = up.parent_path()).has_relative_path();)
+      folders.insert(up);
   }
   std::vector<fs::path> others;
   for (fs::recursive_directory_iterator at(path_), end; at != end; ++at) {
@@ -165,7 +168,7 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
   for (const Listing::File& file : listing->files) {
     require_valid_pack(file.bytes <= Listing::kMaxBytes - offset);
     require_safe(file);
-    const std::string path = path_ + "/" + file.path;
+    const std::string path = path_ / file.path;
     const bool is_same = is_regular_file(path) &&
                          hash_bytes(read_regular_file(path)) == file.hash &&
                          mode_of(path) == file.mode;
@@ -186,7 +189,7 @@ void FolderCopy::adopt(const std::string& encoded_listing) {
 // An earlier program may have left a link in the file's place.
 void FolderCopy::write(const Listing::File& file, const std::string& content) const {
   require_safe(file);
-  const std::string path = path_ + "/" + file.path;
+  const std::string path = path_ / file.path;
   std::error_code ignored;
   std::filesystem::create_directories(folder_of(path), ignored);
   ::unlink(path.c_str());

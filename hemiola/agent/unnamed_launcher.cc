@@ -12,7 +12,7 @@ namespace {
 // Whether it names one file that the launcher has sent. A comma would begin another path.
 bool is_sent_input(const NamedSetting& setting) {
   const std::filesystem::path path = setting.text;
-  return setting.key.starts_with("data.") && path.lexically_normal() == path &&
+  return setting.key.starts_with("data.") && is_relative_path(setting.text) &&
          path.parent_path().parent_path() == kInputsFolder && !setting.text.contains(',');
 }
 

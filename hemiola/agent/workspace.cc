@@ -278,12 +278,12 @@ void Workspace::finish(const std::string& error) {
 IncomingFiles::Place Workspace::place_for(const Offer& offer) {
   if (is_shared()) throw Error("this machine takes no files, because it sees the run's folder");
   require_inside(path_, offer);
-  const fs::path folder = fs::path(path_) / offer.folder;
+  const fs::path folder = path_ / offer.folder;
   const auto note_as_sent = [this, offer, folder] {
     if (!offer.manifest.empty()) {
       sent_versions_[offer.folder] = file_version(folder / kManifestFile);
     } else {
-      for (const StoredFile& file : offer.files)
+      for (const Offer::File& file : offer.files)
         sent_versions_[file.name] = file_version(folder / file.name);
     }
   };

@@ -112,12 +112,13 @@ std::string LauncherFiles::choose_token(const std::string& given) const {
 
 bool LauncherFiles::is_faulty(const std::string& lasting_name) const {
   const std::string lines = "\n" + read_regular_file(faulty_file()) + "\n";
-  return lines.find(": " + lasting_name + "\n") != lines.npos ||
-         lines.find("\n" + lasting_name + "\n") != lines.npos;  // as version 0.4 wrote it
+  const std::string end = as_one_line(lasting_name) + "\n";
+  return lines.contains(": " + end) || lines.contains("\n" + end);  // as version 0.4 wrote it
 }
 
 void LauncherFiles::add_faulty(const std::string& name, const std::string& lasting_name) const try {
-  publish_file(faulty_file(), read_regular_file(faulty_file()) + name + ": " + lasting_name + "\n");
+  publish_file(faulty_file(),
+               read_regular_file(faulty_file()) + as_one_line(name + ": " + lasting_name) + "\n");
 } catch (const Error& error) {
   print_notice(fmt::format("{}; {} may be able to join again", error.what(), name));
 }

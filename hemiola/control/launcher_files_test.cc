@@ -54,5 +54,14 @@ TEST(LauncherFiles, A_copied_folder_brings_neither_its_token_nor_its_attempt) {
   EXPECT_EQ(copied.load().id, 0u);
 }
 
+TEST(LauncherFiles, A_faulty_machine_cannot_bar_others_with_lines_in_its_name) {
+  const test::TempFolder run;
+  const LauncherFiles files(run.path(""));
+  const std::string name = "evil\nother at 10.0.0.2\nevil at 10.0.0.1";
+  files.add_faulty("evil", name);
+  EXPECT_TRUE(files.is_faulty(name));
+  EXPECT_FALSE(files.is_faulty("other at 10.0.0.2"));
+}
+
 }  // namespace
 }  // namespace hemiola::fleet

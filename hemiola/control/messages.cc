@@ -2,29 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "hemiola/core/fields.h"
 #include "hemiola/unstable/core/hash.h"
-
-namespace hemiola {
-
-auto fields_of(StoredFile& file) { return std::tie(file.name, file.bytes, file.crc32); }
-auto fields_of(WorkItem& item) { return std::tie(item.name, item.detail); }
-auto fields_of(NodeOutcome& o) { return std::tie(o.status, o.code, o.reason); }
-auto fields_of(ProcessState& p) {
-  NodeReport& r = p.report;
-  return std::tie(p.instance, p.pid, p.running, p.suspended, p.got_signal, p.killed_by_supervisor,
-                  p.signal, p.exit_code, r.joined, r.advanced, r.finishing, r.outcome,
-                  r.last_work.items, r.last_work.loop_end, r.last_work.in_collective, r.standby,
-                  r.progress, r.awaits_code, r.prepared, r.can_found);
-}
-auto fields_of(LiveState& s) {
-  return std::tie(s.epoch, s.epochs, s.epoch_share, s.loss, s.samples_per_second, s.nodes,
-                  s.staleness, s.seconds_left, s.step, s.steps, s.step_seconds);
-}
-
-}  // namespace hemiola
 
 namespace hemiola::fleet {
 namespace {
@@ -42,13 +21,6 @@ MachineId machine_with_key(const std::string& public_key) {
   MachineId id = 0;
   public_key.copy(reinterpret_cast<char*>(&id), sizeof id);
   return id;
-}
-
-bool SavedAttempt::Process::is_valid() const {
-  const auto is_plain = [](unsigned char c) {
-    return std::isalnum(c) || std::string_view("-.@_").contains(static_cast<char>(c));
-  };
-  return std::ranges::all_of(host + label, is_plain) && !label.starts_with('.');
 }
 
 std::string address_of_nodes(const std::string& name, MachineId machine) {

@@ -13,7 +13,26 @@
 #include "hemiola/control/process_state.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/events.h"
+#include "hemiola/io/file_name.h"
 #include "hemiola/unstable/storage/manifest.h"
+
+namespace hemiola {
+
+inline auto fields_of(WorkItem& item) { return std::tie(item.name, item.detail); }
+inline auto fields_of(NodeOutcome& o) { return std::tie(o.status, o.code, o.reason); }
+inline auto fields_of(ProcessState& p) {
+  NodeReport& r = p.report;
+  return std::tie(p.instance, p.pid, p.running, p.suspended, p.got_signal, p.killed_by_supervisor,
+                  p.signal, p.exit_code, r.joined, r.advanced, r.finishing, r.outcome,
+                  r.last_work.items, r.last_work.loop_end, r.last_work.in_collective, r.standby,
+                  r.progress, r.awaits_code, r.prepared, r.can_found);
+}
+inline auto fields_of(LiveState& s) {
+  return std::tie(s.epoch, s.epochs, s.epoch_share, s.loss, s.samples_per_second, s.nodes,
+                  s.staleness, s.seconds_left, s.step, s.steps, s.step_seconds);
+}
+
+}  // namespace hemiola
 
 namespace hemiola::fleet {
 
@@ -31,7 +50,7 @@ inline constexpr std::string_view kBridgeGreeting = "\x01hemiola bridge\n";
 struct Listing {
   static constexpr uint64_t kMaxBytes = 500'000'000, kMaxFiles = 50'000;
   struct File {
-    std::string path;
+    RelativePath path;
     uint64_t bytes = 0, hash = 0;
     uint32_t mode = 0;  // see mode_of()
     auto fields() { return std::tie(path, bytes, hash, mode); }
@@ -212,18 +231,24 @@ struct Segment {
 // Files for one folder (uploads.h). A new offer cancels the previous one, and a repeated one
 // continues it.
 struct Offer {
+  struct File {
+    FileName name;
+    uint64_t bytes = 0;
+    uint32_t crc32 = 0;  // if there is a manifest
+    auto fields() { return std::tie(name, bytes, crc32); }
+    bool is_valid() const { return !name.empty(); }
+    operator StoredFile() const { return {name, bytes, crc32}; }
+  };
   uint64_t id = 0;
-  std::string folder;             // within the run's folder
-  std::vector<StoredFile> files;  // with checksums if there is a manifest
-  std::string manifest;           // of a checkpoint or model
-  // Of a single file: its path and file_version() at the sender.
-  std::string source;
-  uint64_t version = 0;
+  RelativePath folder;  // within the run's folder
+  std::vector<File> files;
+  std::string manifest;  // of a checkpoint or model
+  uint64_t version = 0;  // of a single file: its file_version() at the sender
   bool removes = false;  // see Workspace::withdraw()
   std::string target() const {
-    return manifest.empty() && !files.empty() ? folder + "/" + files[0].name : folder;
+    return manifest.empty() && !files.empty() ? folder.text() / files[0].name : folder.text();
   }
-  auto fields() { return std::tie(id, folder, files, manifest, source, version, removes); }
+  auto fields() { return std::tie(id, folder, files, manifest, version, removes); }
 };
 
 // The next bytes of the files, which never belong to two of them.
@@ -253,16 +278,14 @@ struct Slot {
 struct SavedAttempt {
   struct Process {
     MachineId machine = 0;
-    std::string host;
+    FileName host;
     uint32_t node = 0, local_rank = 0;
     uint64_t instance = 0;
     bool joins_later = false, precedes_job = false;
-    std::string label;  // of the machine
+    FileName label;  // of the machine, and of its log
     auto fields() {
       return std::tie(machine, host, node, local_rank, instance, joins_later, precedes_job, label);
     }
-    // A successor prints both names, and the label names a log there.
-    bool is_valid() const;
   };
   uint64_t id = 0;
   std::string startup;  // the common fields

@@ -65,10 +65,14 @@ std::string safe_for_terminal(std::string_view text) {
   return safe;
 }
 
-void append_to_log(const std::string& path, std::string_view text, size_t max_bytes) {
+void print_safely(int fd, std::string_view text) { write_all(fd, safe_for_terminal(text)); }
+
+void append_to_log(const std::string& folder, const FileName& name, std::string_view text,
+                   size_t max_bytes) {
   constexpr size_t kLongestBar = 4096;
-  ::mkdir(path.substr(0, path.rfind('/')).c_str(), 0777);
-  const net::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666));
+  ::mkdir(folder.c_str(), 0777);
+  const net::Fd file(
+      ::open((folder / name).c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666));
   const off_t end = ::lseek(file.get(), 0, SEEK_END);
   if (end < 0) return;
   std::string line = read_at(file, end - std::min<size_t>(end, kLongestBar), kLongestBar);

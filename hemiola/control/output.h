@@ -13,10 +13,13 @@ namespace hemiola::fleet {
 // Leaves text that came from another machine only the control of its own line, for progress bars:
 // carriage returns, and erasing to the end of the line.
 std::string safe_for_terminal(std::string_view text);
+// The launcher and the agents print whatever may quote a peer with this or with print_notice().
+void print_safely(int fd, std::string_view text);
 
 // Keeps only the latest state of a progress bar. A log that exceeds `max_bytes` loses lines from
 // its middle. Failures are ignored, because they are no reason to disturb the job.
-void append_to_log(const std::string& path, std::string_view text, size_t max_bytes = 16 << 20);
+void append_to_log(const std::string& folder, const FileName& name, std::string_view text,
+                   size_t max_bytes = 16 << 20);
 
 // Returns false if the reader has gone. It may block, unless an OutputBuffer is the reader.
 bool write_all(int fd, std::string_view bytes);

@@ -12,6 +12,7 @@
 
 #include <condition_variable>
 #include <cstdio>
+#include <filesystem>
 #include <mutex>
 #include <ranges>
 #include <thread>
@@ -109,7 +110,8 @@ class Pump {
   bool is_idle() const { return queue_.empty() && writing_.empty(); }
 
   void keep(std::string_view text) const {
-    if (!log_.empty() && !text.empty()) append_to_log(log_, text);
+    if (!log_.empty() && !text.empty())
+      append_to_log(log_.parent_path(), log_.filename().string(), text);
   }
 
   // The first line stays, because its beginning may have been written.
@@ -147,12 +149,13 @@ class Pump {
 
   std::string notice_of_gap(uint64_t bytes) const {
     return fmt::format("hemiola: {} of output were not read in time, and are left out; see {}\n",
-                       human_bytes(bytes), log_.empty() ? "`hemiola logs` at the launcher" : log_);
+                       human_bytes(bytes),
+                       log_.empty() ? "`hemiola logs` at the launcher" : log_.string());
   }
 
   const Ends ends_;
   const size_t limit_;
-  const std::string log_;
+  const std::filesystem::path log_;
   std::mutex mutex_;  // guards the rest
   std::condition_variable changed_;
   std::string queue_, writing_;

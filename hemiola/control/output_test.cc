@@ -39,10 +39,10 @@ TEST(Logs, Only_the_last_state_of_a_progress_bar_is_kept_however_it_is_split) {
   const test::TempFolder folder;
   const std::string text = "one\r\n\r10 %\r20 %\r\r30 %\r\ntwo\n\rlong bar\rshort";
   for (size_t split = 0; split <= text.size(); ++split) {
-    const std::string log = folder.path("logs/" + std::to_string(split));
-    append_to_log(log, text.substr(0, split));
-    append_to_log(log, text.substr(split));
-    EXPECT_EQ(read_regular_file(log), "one\r\n30 %\r\ntwo\nshort") << split;
+    const std::string log = std::to_string(split);
+    append_to_log(folder.path("logs"), log, text.substr(0, split));
+    append_to_log(folder.path("logs"), log, text.substr(split));
+    EXPECT_EQ(folder.read("logs/" + log), "one\r\n30 %\r\ntwo\nshort") << split;
   }
 }
 
@@ -52,7 +52,7 @@ TEST(Logs, A_full_log_keeps_its_start_and_its_newest_lines) {
   std::string all;
   for (int n = 0; n < 3000; ++n) {
     const std::string line = std::to_string(n) + "\n";
-    append_to_log(log, line, 2000);
+    append_to_log(folder.path(""), "log", line, 2000);
     all += line;
     const std::string kept = read_regular_file(log);
     if (all.size() <= 2000) {

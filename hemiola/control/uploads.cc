@@ -28,22 +28,20 @@ std::string manifest_in(const std::string& folder) {
   return fmt::format("{}/{}", folder, kManifestFile);
 }
 
-void require_plain_name(const std::string& name) {
-  if (name.empty() || name == "." || name == ".." || name.size() > NAME_MAX ||
-      name.find_first_of(std::string_view("/\0", 2)) != name.npos) {
-    throw Error("`" + replace_control_characters(name) +
-                "` is no name of a file in the run's folder");
-  }
-}
-
 void require_written(bool ok, const std::string& path) {
   if (const int error = errno; !ok)
     throw DiskError("cannot write " + path + ": " + error_text(error), error);
 }
 
+// A file is renamed rather than lost if its name has control characters.
+Offer offer_of_file(const std::string& name) {
+  const std::filesystem::path target = as_one_line(name);
+  return {random_id(), target.parent_path().string(), {{target.filename().string()}}};
+}
+
 // The folders that are then empty go too.
 void remove_offered_files(const Offer& offer, const IncomingFiles::Place& place) {
-  for (const StoredFile& file : offer.files) ::unlink((place.folder + "/" + file.name).c_str());
+  for (const Offer::File& file : offer.files) ::unlink((place.folder / file.name).c_str());
   std::filesystem::path folder = place.folder;
   while (folder != place.scratch && ::rmdir(folder.c_str()) == 0) folder = folder.parent_path();
 }
@@ -65,16 +63,6 @@ bool is_reserved(const std::string& name) {
          first == "report.html";
 }
 
-std::string as_file_name(std::string text) {
-  text.resize(std::clamp<size_t>(text.size(), 1, 100));
-  const auto is_odd = [](unsigned char c) {
-    return !std::isalnum(c) && c != '-' && c != '.' && c != '@';
-  };
-  std::ranges::replace_if(text, is_odd, '_');
-  if (text[0] == '.' || text[0] == '-') text[0] = '_';
-  return text;
-}
-
 uint64_t file_version(const std::string& path) {
   struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return 0;
@@ -93,23 +81,17 @@ uint64_t OutgoingFiles::add(const std::string& path, const net::Fd& kept) {
 
 OutgoingFiles OutgoingFiles::file(const std::string& path, const std::string& name,
                                   const net::Fd& kept) {
-  const std::filesystem::path target(name);
   OutgoingFiles files;
-  files.offer_ = {.id = random_id(),
-                  .folder = target.parent_path(),
-                  .source = path,
-                  .version = file_version(path)};
-  files.offer_.files = {{target.filename(), files.add(path, kept)}};
+  files.offer_ = offer_of_file(name);
+  files.offer_.version = file_version(path);
+  files.offer_.files[0].bytes = files.add(path, kept);
   return files;
 }
 
 OutgoingFiles OutgoingFiles::removal(const std::string& name) {
-  const std::filesystem::path target(name);
   OutgoingFiles files;
-  files.offer_ = {.id = random_id(),
-                  .folder = target.parent_path(),
-                  .files = {{target.filename()}},
-                  .removes = true};
+  files.offer_ = offer_of_file(name);
+  files.offer_.removes = true;
   return files;
 }
 
@@ -145,7 +127,7 @@ std::optional<Message> OutgoingFiles::next_message() {
   std::string bytes(std::min<uint64_t>(offer_.files[file_].bytes - offset_, kChunkBytes), '\0');
   if (::pread(files_[file_].get(), bytes.data(), bytes.size(), static_cast<off_t>(offset_)) !=
       std::ssize(bytes)) {
-    throw Error("cannot read all of " + (offer_.source.empty() ? offer_.folder : offer_.source));
+    throw Error("cannot read all of " + offer_.target());
   }
   offset_ += bytes.size();
   return Chunk{std::move(bytes)};
@@ -153,17 +135,15 @@ std::optional<Message> OutgoingFiles::next_message() {
 
 void require_inside(const std::string& root, const Offer& offer) {
   std::string path = root;
-  for (const std::string name : std::filesystem::path(offer.folder)) {
-    require_plain_name(name);
+  for (const std::string name : std::filesystem::path(offer.folder.text())) {
     refuse_special_file(path += "/" + name);
     if (path.size() + 1 + NAME_MAX >= PATH_MAX) throw Error("the path of a file is too long");
-    if (is_regular_file(path)) throw Error(replace_control_characters(path) + " is no folder");
+    if (is_regular_file(path)) throw Error(path + " is no folder");
   }
-  for (const StoredFile& file : offer.files) {
-    require_plain_name(file.name);
-    const std::string target = path + "/" + file.name;
+  for (const Offer::File& file : offer.files) {
+    const std::string target = path / file.name;
     if (std::error_code ignored; std::filesystem::is_directory(target, ignored))
-      throw Error(replace_control_characters(target) + " is a folder");
+      throw Error(target + " is a folder");
   }
 }
 
@@ -229,7 +209,7 @@ void IncomingFiles::verify() const {
     if (checksums_[n] == offer_.files[n].crc32) continue;
     throw Error(fmt::format(
         "{} for {} does not match its checksum, so the sender's disk or memory may be faulty",
-        offer_.files[n].name, offer_.folder));
+        offer_.files[n].name.text(), offer_.folder.text()));
   }
 }
 
@@ -239,7 +219,7 @@ void IncomingFiles::move_to(const Place& place) {
   make_folders(place.folder, disk());
   if (!place.manifest.empty()) remove_listed_files(place.folder);
   for (size_t n = 0; n < offer_.files.size(); ++n) {
-    const std::string target = place.folder + "/" + offer_.files[n].name;
+    const std::string target = place.folder / offer_.files[n].name;
     require_written(::rename(fmt::format("{}/{}", staging_, n).c_str(), target.c_str()) == 0,
                     target);
   }

@@ -23,9 +23,6 @@ inline constexpr const char* kInputsFolder = ".inputs";
 // Whether a program's file may not have this path in the run's folder.
 bool is_reserved(const std::string& name);
 
-// A harmless name for a file, made of a peer's text.
-std::string as_file_name(std::string text);
-
 // Changes whenever the file does, and is the same on machines that share it. 0 if there is none.
 uint64_t file_version(const std::string& path);
 
@@ -59,8 +56,8 @@ class OutgoingFiles {
   uint64_t offset_ = 0;  // from the start of that file
 };
 
-// Throws Error if the offer's files would be outside `root`, also by way of a symbolic link, or
-// if their paths are impossible, which no retry would change.
+// Throws Error if a symbolic link would lead the offer's files out of `root`, or if their paths are
+// impossible, which no retry would change.
 void require_inside(const std::string& root, const Offer& offer);
 
 // The receiving end for one sender. Errors become answers.

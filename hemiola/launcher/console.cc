@@ -42,24 +42,24 @@ Console::Console(const Flags& flags)
       events_file_(
           ::open(flags.events_file.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)) {}
 
-void Console::print(const Printed& printed, const std::string& machine, bool with_prefix) {
-  write_all(events_file_.get(), safe_for_terminal(printed.events));
+void Console::print(const Printed& printed, const FileName& machine, bool with_prefix) {
+  print_safely(events_file_.get(), printed.events);
   const std::string output = safe_for_terminal(printed.output);
   const std::string errors = safe_for_terminal(printed.errors);
   const std::string notice =
       printed.notice.empty()
           ? ""
-          : safe_for_terminal("hemiola: " + (machine.empty() ? "" : machine + ": ") +
+          : safe_for_terminal("hemiola: " + (machine.empty() ? "" : machine.text() + ": ") +
                               printed.notice + "\n");
   const std::string both = output + errors + notice;
   if (both.empty()) return;
   show_bar("");
-  const std::string prefix = with_prefix && !machine.empty() ? "[" + machine + "] " : "";
+  const std::string prefix = with_prefix && !machine.empty() ? "[" + machine.text() + "] " : "";
   write_all(STDOUT_FILENO, output_lines_.add(is_output_json_ ? "" : prefix, output));
   write_all(STDERR_FILENO, error_lines_.add(prefix, errors));
   write_all(STDERR_FILENO, error_lines_.add("", notice));
   is_in_line_ = !both.ends_with('\n');
-  if (!machine.empty()) append_to_log(logs_ + "/" + machine, both);
+  if (!machine.empty()) append_to_log(logs_, machine, both);
 }
 
 // An unchanged bar is drawn again too, because a notice of the launcher may have erased it.

@@ -29,7 +29,7 @@ class Console {
   explicit Console(const Flags& flags);
 
   // `machine` is empty if it has no name yet, or no log. The log never has a prefix.
-  void print(const Printed& printed, const std::string& machine, bool with_prefix);
+  void print(const Printed& printed, const FileName& machine, bool with_prefix);
   // An empty line erases it.
   void show_bar(const std::string& line);
 

@@ -489,7 +489,6 @@ void Fleet::on_status(Connection& from, Status status, Instant now) try {
   if (status.machine == 0 || status.machine != machine_with_key(from.channel.peer_key()) ||
       status.slots > kMaxSlots)
     throw Error("it sent an invalid status");
-  status.name = replace_control_characters(status.name);
   const size_t host = hosts_.host_at(from.address);
   std::vector<std::string> addresses;
   if (!options_.is_local()) {

@@ -173,17 +173,6 @@ TEST_F(HostilePeer, It_chooses_no_path_but_may_change_other_settings) {
   EXPECT_FALSE(startup.flags.resume);
 }
 
-TEST_F(HostilePeer, A_label_that_it_has_forged_does_not_reach_the_next_launcher) {
-  const auto [copy, lock] = lock_numbered_folder(machine_.path(""), [](int) { return "copy"; });
-  const auto survives = [&](const std::string& label) {
-    write_attempt_of_copy(lock, {.id = 1, .processes = {{.machine = 1, .label = label}}});
-    return attempt_of_copy(copy).id == 1;
-  };
-  EXPECT_TRUE(survives(as_file_name("me@a b.example") + "-2"));
-  for (const char* label : {"../../train.py", "/etc/passwd", "..", "a\x1b[2J"})
-    EXPECT_FALSE(survives(label)) << label;
-}
-
 TEST_F(HostilePeer, It_cannot_take_over_the_channel_of_another_machine) {
   const EngineConfig config;
   const std::string address =

@@ -178,7 +178,7 @@ void Hosts::serve(net::Connector& connector, Instant now) {
   }
   char text[16 << 10];
   if (const ssize_t got = ::recv(errors_.first.get(), text, sizeof text, 0); got > 0)
-    std::fputs(safe_for_terminal({text, static_cast<size_t>(got)}).c_str(), stderr);
+    print_safely(STDERR_FILENO, {text, static_cast<size_t>(got)});
 }
 
 size_t Hosts::host_at(const std::string& address) const {

@@ -30,6 +30,13 @@ void render_report(const std::string& run) try {
   print_notice(std::string("cannot write the run's report: ") + error.what());
 }
 
+// Whether the sender's file is also this machine's, within the working folder or by its whole path.
+bool is_visible_here(const std::string& name, uint64_t version) {
+  if (version == 0 || !name.starts_with("files/")) return false;
+  const std::string whole = name.substr(name.find('/'));
+  return file_version("." + whole) == version || file_version(whole) == version;
+}
+
 bool is_outdated_by(const std::filesystem::path& file, const std::filesystem::path& newer) {
   std::error_code error;
   if (!std::filesystem::is_regular_file(file, error)) return false;
@@ -56,7 +63,7 @@ Results::Results(const EngineConfig& config, const Flags& flags, ProgressOf prog
 }
 
 IncomingFiles::Place Results::place_for(const Offer& offer, Role sender, bool has_concluded) {
-  const std::filesystem::path folder = offer.folder;
+  const std::filesystem::path folder = offer.folder.text();
   std::string name = folder / kManifestFile;
   if (!offer.manifest.empty()) {
     if (offer.removes) throw Error("a checkpoint or model cannot be removed");
@@ -72,25 +79,23 @@ IncomingFiles::Place Results::place_for(const Offer& offer, Role sender, bool ha
       place = is_doubtful ? place_for_doubtful(folder.filename(), manifest)
                           : place_for_checkpoint(manifest, keeps_report);
     if (is_checkpoint && place.folder.empty()) return {};
-    if (offer.files != manifest.files())
-      throw Error("the files for " + offer.folder + " differ from their manifest");
+    if (std::vector<StoredFile>(offer.files.begin(), offer.files.end()) != manifest.files())
+      throw Error("the files for " + offer.target() + " differ from their manifest");
     if (is_checkpoint) return place;
     if (folder != "model") throw Error("the files are neither a checkpoint nor a model");
   } else {
     if (offer.files.size() != 1) throw Error("several files need a manifest");
-    name = folder / offer.files[0].name;
+    name = offer.target();
     if (is_reserved(name))
-      throw Error("Hemiola uses the name " + replace_control_characters(name) +
-                  " in the run's folder; choose another");
-    // An earlier copy must not become outdated.
-    const bool is_visible = offer.version != 0 && file_version(offer.source) == offer.version;
-    if (is_visible && name.starts_with("files/") && !is_there(run_ + "/" + name)) return {};
+      throw Error("Hemiola uses the name " + name + " in the run's folder; choose another");
   }
   require_inside(run_, offer);
   if (sender == Role::other || (sender == Role::earlier_leader && is_there(run_ + "/" + name)))
     return {};
+  // An earlier copy must not become outdated.
+  if (is_visible_here(name, offer.version) && !is_there(run_ + "/" + name)) return {};
   if (name == record::kRecordFile) return {run_, "", run_, [this] { render_report(run_); }};
-  return {run_ / folder, offer.manifest, run_};
+  return {run_ / offer.folder, offer.manifest, run_};
 }
 
 // Machines that were cut off may have used the same numbers.

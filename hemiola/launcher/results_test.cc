@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <climits>
+
 #include "hemiola/agent/workspace.h"
 #include "hemiola/control/launcher_files.h"
 #include "hemiola/core/random.h"
@@ -214,6 +216,7 @@ TEST_F(Uploads, An_earlier_leader_only_adds_files_and_other_machines_not_even_th
   EXPECT_EQ(after(Role::earlier_leader, "4"), "3");
 }
 
+// A name with `..` or the like cannot even be sent (io/file_name.h).
 TEST_F(Uploads, A_malicious_leader_writes_neither_outside_the_run_nor_into_reserved_names) {
   write(launcher_.path("outside/a"), "precious");
   fs::create_directory(run_ + "/checkpoints");
@@ -232,28 +235,14 @@ TEST_F(Uploads, A_malicious_leader_writes_neither_outside_the_run_nor_into_reser
       offers.push_back({1, folder, {{name, 1}}, to_json(manifest_of(number, 1, {name, 1}))});
   };
   using Names = std::vector<std::string>;
-  for (const auto& folder : Names{"..",
-                                  "b/../..",
-                                  launcher_.path("outside"),
-                                  "link",
-                                  "link/b",
-                                  ".fleet",
-                                  "./model",
-                                  "model",
-                                  "model/",
-                                  "checkpoints",
-                                  "checkpoints/ckpt-000002",
-                                  {".\0", 2}})
+  for (const auto& folder :
+       Names{"link", "link/b", ".fleet", "model", "checkpoints", "checkpoints/ckpt-000002"})
     add(folder, "a");
-  for (const auto& name :
-       Names{"", "..", "../outside/a", launcher_.path("outside/a"), "link/a", {"lock\0", 5}}) {
-    for (const char* folder : {"", "files"}) add(folder, name);
-  }
   for (const char* name :
        {"lock", "launcher", "job.toml", "model", "checkpoints", ".fleet", "report.html"})
     add("", name);
   offers.push_back(
-      {1, "checkpoints", {{"../../lock", 1}}, to_json(manifest_of(2, 1, {"../../lock", 1}))});
+      {1, "checkpoints", {{"lock", 1}}, to_json(manifest_of(2, 1, {"../../lock", 1}))});
   for (Offer& offer : offers) {
     for (const bool removes : {false, true}) {
       offer.removes = removes;
@@ -267,7 +256,8 @@ TEST_F(Uploads, A_malicious_leader_writes_neither_outside_the_run_nor_into_reser
   send({1, "", {{"a", 1}}});  // replaces the link itself
   EXPECT_EQ(launcher_.read("run/a"), "x");
   EXPECT_EQ(launcher_.read("outside/a"), "precious");
-  EXPECT_THROW(workspace_->place_for({1, "..", {{"a", 1}}}), Error);
+  fs::create_symlink(launcher_.path("outside"), workspace_->path() + "/link");
+  EXPECT_THROW(workspace_->place_for({1, "link", {{"a", 1}}}), Error);
 }
 
 TEST_F(Uploads, Only_the_leader_removes_a_file_and_never_one_of_the_model) {
@@ -291,7 +281,7 @@ TEST_F(Uploads, A_failure_of_the_disk_is_retried_but_an_impossible_name_is_not) 
   for (const Offer& offer : {Offer{1, "", {{"folder", 1}}}, Offer{1, "folder/file", {{"a", 1}}},
                              Offer{1, deep, {{"a", 1}}}}) {
     const Answer answer = send(offer);
-    EXPECT_TRUE(!answer.error.empty() && !answer.may_retry) << offer.folder.substr(0, 20);
+    EXPECT_TRUE(!answer.error.empty() && !answer.may_retry) << offer.target().substr(0, 20);
   }
   write(run_ + "/checkpoints", "in the way");
   save(1, 10);
@@ -345,6 +335,14 @@ TEST_F(Uploads, Delivered_files_stay_even_if_the_program_deletes_them_before_the
   upload();
   for (const std::string name : {"out/1", "out/2"})
     EXPECT_EQ(launcher_.read("run/files/" + name), name);
+}
+
+TEST_F(Uploads, An_odd_name_arrives_as_it_is_except_for_control_characters) {
+  for (const char* name : {"my 模型/-a (1).pt", "my 模型/Icon\r"}) write(machine_.path(name), "x");
+  workspace_->deliver(machine_.path("my 模型"), {});
+  upload();
+  EXPECT_EQ(launcher_.read("run/files/my 模型/-a (1).pt"), "x");
+  EXPECT_EQ(launcher_.read("run/files/my 模型/Icon?"), "x");
 }
 
 TEST_F(Uploads, A_folder_may_be_rotated_before_the_agent_reads_the_request_for_it) {

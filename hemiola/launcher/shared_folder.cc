@@ -70,7 +70,7 @@ PackNotices pack_working_folder(const std::string& pack, const std::vector<std::
   std::vector<std::string> changed;
   std::string names;
   for (const Listing::File& file : write_pack(pack, files, token).files) {
-    names += file.path + "\n";
+    names += file.path.text() + "\n";
     if (earlier && !is_new(file.path) && earlier->at(file.path) != file.hash)
       changed.push_back(file.path);
   }
@@ -109,7 +109,8 @@ SharedFolder::SharedFolder(const std::string& pack, const std::vector<std::strin
   listing_ = decode_as<Listing>(*listing).value_or(Listing());
   for (std::string& word : job_.command) {
     if (word.starts_with(here) &&
-        std::ranges::count(listing_.files, word.substr(here.size()), &Listing::File::path) > 0)
+        std::ranges::count(listing_.files, word.substr(here.size()),
+                           [](const Listing::File& file) { return file.path.text(); }) > 0)
       word.replace(0, here.size(), "./");
   }
 }

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "hemiola/control/output.h"
 #include "hemiola/control/private_folder.h"
 #include "hemiola/control/this_process.h"
 #include "hemiola/launcher/control_socket.h"
@@ -30,7 +31,7 @@ int run_job(const Flags& flags, fleet::Fleet& fleet) {
       listener(event);
       if (const auto* failed = std::get_if<RunFailed>(&event)) print_notice(failed->text);
     }
-    std::fputs(effects.exit_table.c_str(), stderr);
+    fleet::print_safely(STDERR_FILENO, effects.exit_table);
     if (effects.exit_code) return *effects.exit_code;
     if (control) control->serve(answer);
     fleet.wait({{signals.fd(), POLLIN, 0}, {control ? control->fd() : -1, POLLIN, 0}});

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "hemiola/cluster/work/progress_log.h"
+#include "hemiola/io/file_name.h"
 #include "hemiola/storage/json_fields.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/human.h"
@@ -16,9 +17,8 @@ namespace {
 
 // The names of files and tables become parts of paths, so they must not lead to another folder.
 void check_file_name(const std::string& name, const JsonReader& f) {
-  const bool is_plain_name = !name.empty() && name[0] != '.' &&
-                             name.find_first_of(std::string_view("/\0", 2)) == name.npos;
-  if (!is_plain_name) f.fail(shown(name) + " is not the name of a file in the manifest's folder");
+  if (!is_stored_name(name))
+    f.fail(shown(name) + " is not the name of a file in the manifest's folder");
 }
 
 }  // namespace

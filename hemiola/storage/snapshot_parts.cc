@@ -37,8 +37,7 @@ Bytes map_part(const std::string& folder, const StoredFile& file) {
 // Removing a checkpoint deletes only files that it recognises by name, because the folder may also
 // hold the user's own files. A shard's name has two dots, so these names cannot collide with one.
 void require_valid_state_file(const std::string& name) {
-  const bool is_plain = std::count(name.begin(), name.end(), '.') == 1 && !name.starts_with('.') &&
-                        name.find_first_of(std::string_view("/\0", 2)) == name.npos;
+  const bool is_plain = std::count(name.begin(), name.end(), '.') == 1 && is_stored_name(name);
   if (is_plain && name != kGridPart &&
       (name.starts_with("state.") || name.ends_with(".safetensors")))
     return;
@@ -62,8 +61,8 @@ std::vector<Part> parts_with_names(const JobData& data) {
 bool fetch_shards(WorkerPort& port, const transfer::Wanted& wanted, uint32_t rank,
                   Snapshot& listing, const std::string& folder, const FileStore& store) {
   for (const Part& part : listing.parts) {
-    if (!part.name.ends_with(shard_name("", rank)))
-      throw Error(shown(part.name) + " is no shard of the node that offers it");
+    if (!part.name.text().ends_with(shard_name("", rank)))
+      throw Error(shown(part.name.text()) + " is no shard of the node that offers it");
   }
   return transfer::fetch_files(port, wanted, listing, folder, store);
 }
@@ -71,9 +70,9 @@ bool fetch_shards(WorkerPort& port, const transfer::Wanted& wanted, uint32_t ran
 void list_parts(const Snapshot& files, Manifest& manifest) {
   for (const Part& part : files.parts) {
     const StoredFile file{part.name, part.size, part.crc32};
-    const auto named = std::ranges::find(manifest.tables, part.name, [](const StoredTable& table) {
-      return names_file_name(table.name);
-    });
+    const auto named =
+        std::ranges::find(manifest.tables, part.name.text(),
+                          [](const StoredTable& table) { return names_file_name(table.name); });
     if (part.name == kPositionPart) {
       manifest.position_file = file;
     } else if (part.name == kGridPart) {

@@ -35,7 +35,7 @@ Snapshot write_parts(const Snapshot& snapshot, const std::string& folder, const 
   std::vector<std::byte> buffer;
   Snapshot files{snapshot.id, snapshot.note};
   for (const Part& part : snapshot.parts) {
-    PartFile file{{.name = part.name, .path = folder + "/" + part.name}};
+    PartFile file{{.name = part.name, .path = folder / part.name}};
     require_done(file.create(store), "create", file.part.path);
     const auto flush = [&] {
       file.write(buffer);
@@ -91,7 +91,7 @@ void fetch_bytes(WorkerPort& port, Wanted wanted, uint64_t& offset, uint64_t siz
 
 bool fetch_files(WorkerPort& port, Wanted wanted, Snapshot& listing, const std::string& folder,
                  const FileStore& store) {
-  for (Part& part : listing.parts) part.path = folder + "/" + part.name;
+  for (Part& part : listing.parts) part.path = folder / part.name;
   if (listing.parts.empty()) return false;
   auto next = listing.parts.begin();
   PartFile file{{.path = next->path}};
@@ -106,7 +106,7 @@ bool fetch_files(WorkerPort& port, Wanted wanted, Snapshot& listing, const std::
       bytes = bytes.subspan(count);
       if (file.part.size < next->size) return;
       file.finish();
-      if (file.part.crc32 != next->crc32) throw Error(next->name + " has arrived damaged");
+      if (file.part.crc32 != next->crc32) throw Error(next->name.text() + " has arrived damaged");
       if (++next == listing.parts.end()) return;
       file = {{.path = next->path}};
       require_done(file.create(store), "create", next->path);

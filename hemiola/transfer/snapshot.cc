@@ -39,15 +39,10 @@ std::shared_ptr<std::byte[]> allocate_for_snapshot(size_t size) {
   return {static_cast<std::byte*>(pages), [size](std::byte* all) { ::munmap(all, size); }};
 }
 
-Part Part::in_memory(std::string name, std::vector<Bytes> pieces) {
+Part Part::in_memory(FileName name, std::vector<Bytes> pieces) {
   Part part{.name = std::move(name), .pieces = std::move(pieces)};
   for (const Bytes& piece : part.pieces) part.size += piece.size();
   return part;
-}
-
-bool Part::is_valid() const {
-  return !name.empty() && name[0] != '.' &&
-         name.find_first_of(std::string_view("/\0", 2)) == name.npos;
 }
 
 bool Snapshot::is_valid() const {
@@ -66,7 +61,7 @@ uint64_t Snapshot::size() const {
 }
 
 Bytes Snapshot::content_of(std::string_view name) const {
-  const auto part = std::ranges::find(parts, name, &Part::name);
+  const auto part = std::ranges::find_if(parts, [&](const Part& p) { return p.name == name; });
   if (part == parts.end()) return {};
   HEMIOLA_CHECK(part->pieces.size() == 1);
   return part->pieces[0];

@@ -9,15 +9,16 @@
 #include <vector>
 
 #include "hemiola/core/fields.h"
+#include "hemiola/io/file_name.h"
 
 namespace hemiola {
 
 using Sink = std::function<void(std::span<const std::byte>)>;
 
 struct Part {
-  static Part in_memory(std::string name, std::vector<Bytes> pieces);
+  static Part in_memory(FileName name, std::vector<Bytes> pieces);
 
-  std::string name;  // that of its file
+  FileName name;
   uint64_t size = 0;
   uint32_t crc32 = 0;  // known once it has been written
 
@@ -28,7 +29,7 @@ struct Part {
   bool is_frozen = false;                      // `feed` may be called while training goes on
 
   auto fields() { return std::tie(name, size, crc32); }
-  bool is_valid() const;  // the name does not lead out of a folder
+  bool is_valid() const { return is_stored_name(name.text()); }
 };
 
 struct Snapshot {

@@ -129,9 +129,16 @@ TEST(Transfer, A_file_that_has_changed_since_it_was_written_is_not_accepted) {
 }
 
 TEST(Transfer, A_listing_whose_part_leads_out_of_its_folder_does_not_decode) {
-  for (const char* name : {"", "..", "../part", "/part", "deep/part", ".hidden"})
-    EXPECT_FALSE(try_decode<Answer>(encode(Answer{1, Snapshot{1, "", {{name}}}}))) << name;
-  EXPECT_TRUE(try_decode<Answer>(encode(Answer{1, Snapshot{1, "", {{"part"}}}})));
+  const auto decodes = [](const std::string& name) {
+    std::string bytes =
+        encode_as_text(Answer{1, Snapshot{1, "", {{std::string(name.size(), 'x')}}}});
+    return try_decode<Answer>(
+               bytes.replace(bytes.find(std::string(name.size(), 'x')), name.size(), name))
+        .has_value();
+  };
+  for (const char* name : {"", "..", "../part", "/part", "deep/part", ".hidden", "\x1b[2J"})
+    EXPECT_FALSE(decodes(name)) << name;
+  EXPECT_TRUE(decodes("part"));
 }
 
 TEST(Transfer, A_relay_is_abandoned_if_it_hangs_but_not_if_it_is_slow) {

@@ -39,7 +39,7 @@ Offer offer_from(FuzzedDataProvider& in) {
   return offer;
 }
 
-Message message_from(FuzzedDataProvider& in) {
+Message message_from(FuzzedDataProvider& in, const Roster& roster) try {
   const auto small = [&] { return in.ConsumeIntegralInRange(0u, 5u); };
   switch (small()) {
     case 0:
@@ -61,8 +61,10 @@ Message message_from(FuzzedDataProvider& in) {
     case 4:
       return Chunk{std::string(small(), 'x')};
     default:
-      return SavedAttempt{};
+      return roster.to_save();
   }
+} catch (const Error&) {
+  return Departure{};  // only damage can put such a name into a message
 }
 
 class Disk {
@@ -84,8 +86,8 @@ class Disk {
   // An escape is caught before it can harm this machine.
   IncomingFiles::Place place_for(const Offer& offer) {
     const auto place = results_.place_for(offer, Role::leader, false);
-    for (const StoredFile& file : offer.files) {
-      const std::string target = fs::path(place.folder + "/" + file.name).lexically_normal();
+    for (const Offer::File& file : offer.files) {
+      const std::string target = fs::path(place.folder / file.name).lexically_normal();
       HEMIOLA_CHECK(place.folder.empty() || target.starts_with(root_.path("run/")));
     }
     return place;
@@ -105,10 +107,12 @@ class Receiver {
     if (status.machine != 0) roster_->on_status(status, 1, {}, 0, now_);
   }
   void on(const Proposal& proposal) { roster_->on_proposal(proposal, now_); }
-  // This stands for a restart of the launcher.
-  void on(const SavedAttempt&) {
-    const auto saved = decode_as<SavedAttempt>(as_text(encode_message(roster_->to_save())));
-    roster_.emplace(saved.value(), kSilenceLimit, now_);
+  // Another launcher takes over, from a copy that a peer may have forged.
+  void on(const SavedAttempt& saved) {
+    if (!try_decode<StartupMessage>(saved.startup)) return;  // no agent keeps it
+    roster_.emplace(saved, kSilenceLimit, now_);
+    for (const MachineStatus& machine : roster_->overview())
+      HEMIOLA_CHECK(is_file_name(machine.name));
     stream_.rewind();
   }
   void on(const Segment& segment) {
@@ -123,6 +127,7 @@ class Receiver {
     if (disk_) disk_->incoming().on(chunk);
   }
   void on(const auto&) {}
+  const Roster& roster() const { return *roster_; }
 
   void supervise(Duration elapsed) {
     Roster& roster = *roster_;
@@ -162,7 +167,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   FuzzedDataProvider in(data, size);
   Receiver receiver;
   while (in.remaining_bytes() > 0) {
-    std::string text = as_text(encode_message(message_from(in)));
+    std::string text = as_text(encode_message(message_from(in, receiver.roster())));
     while (in.ConsumeBool()) {
       const auto at = in.ConsumeIntegralInRange<size_t>(0, text.size());
       const std::string damage = in.ConsumeRandomLengthString(in.ConsumeIntegral<uint8_t>());

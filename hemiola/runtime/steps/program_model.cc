@@ -189,7 +189,7 @@ void ProgramModel::release_offer(WorkerGeneration& generation) {
 void ProgramModel::load(bool continues_loop) {
   if (!fetched_) return;
   StateNote note = decode_state_note(fetched_->note);
-  model_.load(fetched_->content_of(fetched_->parts.at(0).name).span());
+  model_.load(fetched_->content_of(fetched_->parts.at(0).name.text()).span());
   outcome_ = std::move(note.last_step);
   if (!note.is_in_step || !continues_loop) fetched_.reset();
 }

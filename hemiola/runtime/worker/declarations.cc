@@ -8,6 +8,7 @@
 
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/core/random.h"
+#include "hemiola/io/file_name.h"
 #include "hemiola/runtime/node/memory_limit.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/storage/snapshot_parts.h"
@@ -256,7 +257,7 @@ TableId Declarations::add(DeclaredTable table) {
   const TableSpec& spec = table.spec;
   require_open("`" + spec.name + "`");
   // The name becomes a part of file names.
-  if (spec.name.empty() || spec.name[0] == '.' || spec.name.contains('/')) {
+  if (!is_stored_name(spec.name)) {
     throw Error(fmt::format(
         "`{}` is not a valid table name: it must be a file name without a slash or a leading dot",
         spec.name));
