@@ -44,17 +44,25 @@ std::set<std::string> keep_paths_and_variables(const StartupMessage& original,
 
 std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup) {
   const StartupMessage original = decode_startup_message(Bytes::copy_of(named.startup));
-  startup.user_program = original.user_program;
-  startup.place.on_one_machine = original.place.on_one_machine;
-  Flags& flags = startup.flags;
-  flags.run_folder = original.flags.run_folder;
-  flags.run_id = original.flags.run_id;
-  flags.events_file = original.flags.events_file;
-  if (flags.resume) {  // node 0 sends any file below this path to its peers
-    flags.resume.path = flags.resume.number == 0 ? original.flags.resume.path
-                                                 : original.flags.run_folder + "/checkpoints/" +
-                                                       checkpoint_name(flags.resume.number);
-  }
+  const StartupMessage wanted = std::exchange(startup, original);
+  const auto permit = [](auto& to, const auto& from, auto... field) {
+    ((to.*field = from.*field), ...);
+  };
+  using Startup = StartupMessage;
+  permit(startup, wanted, &Startup::settings, &Startup::nodes, &Startup::restarts);
+  // A node only shows the two addresses, and asks its agent for links to them.
+  permit(startup.place, wanted.place, &NodePlace::self, &NodePlace::address, &NodePlace::rendezvous,
+         &NodePlace::secret, &NodePlace::joins_later, &NodePlace::precedes_job,
+         &NodePlace::instance);
+  permit(startup.flags, wanted.flags, &Flags::next_checkpoint, &Flags::paused_seconds,
+         &Flags::resumes_own_checkpoint, &Flags::json, &Flags::quiet, &Flags::verbose,
+         &Flags::terminal, &Flags::colour, &Flags::faults);
+  const ResumeFlags& resume = wanted.flags.resume;
+  // Node 0 sends the files below this path to its peers.
+  const std::string path = resume.number == 0 ? original.flags.resume.path
+                                              : original.flags.run_folder + "/checkpoints/" +
+                                                    checkpoint_name(resume.number);
+  startup.flags.resume = resume ? resume.at(path) : ResumeFlags{};
   return keep_paths_and_variables(original, named.pathless_settings, startup);
 }
 

@@ -12,8 +12,9 @@
 
 namespace hemiola::fleet {
 
-// Replaces whatever in `startup` could choose a variable or a path by what the named launcher has
-// chosen. Returns the names of the settings that it has overruled. Throws Error.
+// Replaces `startup` by the named launcher's message, with only the listed fields of its own, none
+// of which can choose a variable or a path. Returns the names of the settings that it has
+// overruled. Throws Error.
 std::set<std::string> restrict_to(const Welcome& named, StartupMessage& startup);
 // The part of that for the settings and variables, which must be equal on all nodes.
 std::set<std::string> keep_paths_and_variables(const StartupMessage& original,

@@ -23,6 +23,10 @@ struct ResumeFlags {
   uint64_t manifest_hash = 0;
 
   explicit operator bool() const { return !path.empty(); }
+  // The same checkpoint in a folder of this machine's choice, without any text from a peer.
+  ResumeFlags at(const std::string& folder) const {
+    return {folder, epoch, planned_workers, number, last, manifest_hash};
+  }
   auto fields() { return std::tie(path, epoch, planned_workers, number, last, manifest_hash); }
 };
 
