@@ -52,6 +52,9 @@ struct Flags {
 
   Faults faults;
 
+  // Where Config::fetch_checkpoint has found one for this process, if it has. It is not sent.
+  std::string fetched_checkpoint;
+
   auto fields() {
     return std::tie(run_folder, run_id, resume, next_checkpoint, paused_seconds,
                     resumes_own_checkpoint, json, quiet, verbose, terminal, colour, events_file,

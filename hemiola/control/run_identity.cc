@@ -2,31 +2,10 @@
 
 #include <filesystem>
 
-#include "hemiola/core/fields.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/storage/checkpoint_folder.h"
 
 namespace hemiola {
-namespace {
-
-struct RunIdentity {
-  std::string folder, id;
-  ResumeFlags resume;
-
-  auto fields() { return std::tie(folder, id, resume); }
-};
-
-}  // namespace
-
-std::string encode_run_identity(const Flags& flags) {
-  return encode_as_text(RunIdentity{flags.run_folder, flags.run_id, flags.resume});
-}
-
-bool decode_run_identity(const std::string& text, Flags& flags) {
-  auto identity = try_decode<RunIdentity>(text);
-  if (identity) std::tie(flags.run_folder, flags.run_id, flags.resume) = identity->fields();
-  return identity && flags.is_valid();
-}
 
 std::string name_of_copy(const std::string& run_id, int number) {
   return std::filesystem::path(run_id).filename().string() + "-" + std::to_string(number);

@@ -19,11 +19,6 @@ bool is_machines_copy(const std::string& folder);
 // Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.
 bool sees_checkpoint(const ResumeFlags& resume);
 
-// The result is binary.
-std::string encode_run_identity(const Flags& flags);
-// Returns false if `text` is malformed.
-bool decode_run_identity(const std::string& text, Flags& flags);
-
 // By default this is inside the run's folder. With `checkpoint.dir` it is the subfolder
 // JOBNAME-RUNID, or that folder itself if the run has no id. Renaming the job does not change it.
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags);

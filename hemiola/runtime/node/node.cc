@@ -309,7 +309,8 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
     joined_running_job_ = membership.begun;
     if (!driver_.simulated && !membership.begun)
       require_founders_checkpoint(membership.run, attachment_.flags);
-    if (!driver_.simulated && adopt_checkpoint(config_, membership.run, attachment_.flags))
+    if (!driver_.simulated &&
+        adopt_checkpoint(config_, membership.run, attachment_.spans_machines, attachment_.flags))
       open_run(membership.begun);
     if (resumed_) cluster.resume_from(resumed_->log());
     if (joined_running_job_) transfer_->fetch_before_ready(kPositionPart);

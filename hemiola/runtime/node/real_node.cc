@@ -188,9 +188,7 @@ void RealNode::connect() {
   cluster.loads_data_first = true;
   cluster.restarts_from_checkpoint = setup_.flags.resumes_own_checkpoint;
   cluster.age_of_process = seconds(process_age());
-  Flags as_founder = setup_.flags;
-  if (fetched_ && *fetched_) as_founder.resume = *fetched_;
-  cluster.run = encode_run_identity(as_founder);
+  cluster.run = encode_as_text(fetched_ && *fetched_ ? *fetched_ : setup_.flags.resume);
 
   auto core = std::make_unique<NodeCore>(place_.self);
   core_ = core.get();

@@ -13,7 +13,7 @@ namespace hemiola::runtime {
 
 Snapshot snapshot_to_resume(const Flags& flags) {
   const std::string& folder = flags.resume.path;
-  Snapshot snapshot{flags.resume.manifest_hash, encode_run_identity(flags)};
+  Snapshot snapshot{flags.resume.manifest_hash, encode_as_text(flags.resume)};
   if (!flags.resume || !sees_checkpoint(flags.resume)) return snapshot;
   std::vector<StoredFile> files = read_manifest(folder).files();
   const std::string name(kManifestFile), text = text_in(folder + "/" + name);
@@ -33,7 +33,7 @@ RemoteRun fetch_run(const EngineConfig& config, const Flags& flags, std::vector<
         [&] { listing = transfer::fetch(port, asked, transfer::Fetch::Into::listing); });
   };
   if (!answers(wanted)) return run;
-  adopt_checkpoint(config, listing.note, run.flags);
+  adopt_checkpoint(config, listing.note, /*spans_machines=*/true, run.flags);
   if (listing.parts.empty()) run.refusal = "it does not see it";
   if (listing.parts.empty() || sees_checkpoint(run.flags.resume)) return run;
   make_folders(downloads, disk());

@@ -13,7 +13,7 @@ namespace hemiola::runtime {
 
 inline constexpr const char* kResumedSnapshot = "resumed";
 
-// What the founder holds: the run's identity as the note, and the files of any checkpoint.
+// What the founder holds: its ResumeFlags as the note, and the files of any checkpoint.
 Snapshot snapshot_to_resume(const Flags& flags);
 
 struct RemoteRun {

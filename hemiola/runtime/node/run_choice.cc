@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "hemiola/control/run_identity.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/runtime/files/checkpoint_restore.h"
 #include "hemiola/runtime/steps/state_note.h"
 #include "hemiola/unstable/io/file_store.h"
@@ -153,6 +154,11 @@ ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
           .manifest_hash = hash_of_manifest_in(folder)};
 }
 
+ResumeFlags decode_choice(const std::string& choice) {
+  if (auto resume = try_decode<ResumeFlags>(choice)) return *resume;
+  throw Error("cannot decode the description of the run that the first node sent");
+}
+
 }  // namespace
 
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
@@ -174,7 +180,9 @@ std::optional<ResumeFlags> fetch_checkpoint(NodeSetup& setup, bool decides) try 
   if (decides) return setup.flags.resume = checkpoint_to_resume(setup, folder, *setup.events);
   EventStream silent({.quiet = true});
   try {
-    return checkpoint_to_resume(setup, folder, silent);
+    const ResumeFlags found = checkpoint_to_resume(setup, folder, silent);
+    setup.flags.fetched_checkpoint = found.path;
+    return found;
   } catch (const Error&) {
     return std::nullopt;  // the folder may exist only on node 0's machine
   }
@@ -241,20 +249,19 @@ void link_checkpoints(const EngineConfig& config, const Flags& flags) {
   fs::create_directory_symlink(target, link, ignored);
 }
 
-bool adopt_checkpoint(const EngineConfig& config, const std::string& identity, Flags& flags) {
-  Flags leaders;
-  if (!decode_run_identity(identity, leaders))
-    throw Error("cannot decode the description of the run that the first node sent");
-  if (flags.resume || !leaders.resume) return false;
-  ResumeFlags& resume = flags.resume = leaders.resume;
-  if (resume.number > 0)
-    resume.path = checkpoint_folder(config, flags) + "/" + checkpoint_name(resume.number);
+bool adopt_checkpoint(const EngineConfig& config, const std::string& choice, bool spans_machines,
+                      Flags& flags) {
+  const ResumeFlags founders = decode_choice(choice);
+  if (flags.resume || !founders) return false;
+  std::string path = checkpoint_folder(config, flags) + "/" + checkpoint_name(founders.number);
+  if (founders.number == 0 && !flags.fetched_checkpoint.empty()) path = flags.fetched_checkpoint;
+  // A local job has no peers: all its nodes are children of one agent.
+  flags.resume = spans_machines ? founders.at(path) : founders;
   return true;
 }
 
-void require_founders_checkpoint(const std::string& identity, const Flags& flags) {
-  Flags founders;
-  if (!flags.resume || !decode_run_identity(identity, founders) || founders.resume) return;
+void require_founders_checkpoint(const std::string& choice, const Flags& flags) {
+  if (!flags.resume || decode_choice(choice)) return;
   throw Error(
       fmt::format("this machine has found the checkpoint {}, but the one that began the job has "
                   "found none; keep the checkpoints where all machines can reach them",

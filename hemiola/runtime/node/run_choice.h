@@ -31,9 +31,11 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
 // The launcher does not know of a checkpoint that the founder has fetched. Takes that from
-// `identity` (Membership::run), and returns whether there was one. Throws Error.
-bool adopt_checkpoint(const EngineConfig& config, const std::string& identity, Flags& flags);
+// `choice` (Membership::run), and returns whether there was one. Another machine says only which
+// checkpoint it is, and this node looks for it in its own folders. Throws Error.
+bool adopt_checkpoint(const EngineConfig& config, const std::string& choice, bool spans_machines,
+                      Flags& flags);
 // Throws Error if this node has a checkpoint, but the job is about to begin without one.
-void require_founders_checkpoint(const std::string& identity, const Flags& flags);
+void require_founders_checkpoint(const std::string& choice, const Flags& flags);
 
 }  // namespace hemiola::runtime

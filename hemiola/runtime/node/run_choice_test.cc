@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "hemiola/control/run_identity.h"
+#include "hemiola/core/fields.h"
 #include "hemiola/run.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/hash.h"
@@ -17,14 +18,28 @@ namespace fs = std::filesystem;
 
 TEST(RunChoice, A_node_finds_the_checkpoint_of_node_0_in_its_own_folder) {
   const EngineSettings settings = settings_of({});
-  const std::string identity = encode_run_identity(
-      {.run_folder = "runs/a/7", .resume = {"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3}});
+  const std::string choice =
+      encode_as_text(ResumeFlags{"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3});
   Flags own{.run_folder = "mine"};
-  EXPECT_TRUE(adopt_checkpoint(settings.config(), identity, own));
+  EXPECT_TRUE(adopt_checkpoint(settings.config(), choice, true, own));
   EXPECT_EQ(own.resume.path, "mine/checkpoints/ckpt-000002");
   EXPECT_EQ(own.resume.planned_workers, 8U);
-  EXPECT_FALSE(adopt_checkpoint(settings.config(), identity, own));
-  EXPECT_THROW(adopt_checkpoint(settings.config(), identity.substr(1), own), Error);
+  EXPECT_FALSE(adopt_checkpoint(settings.config(), choice, true, own));
+  EXPECT_THROW(adopt_checkpoint(settings.config(), choice.substr(1), true, own), Error);
+}
+
+TEST(RunChoice, Another_machine_cannot_make_a_node_load_a_model_from_a_path_of_its_choice) {
+  const test::TempFolder folder;
+  folder.write("manifest.json", "private");
+  const std::string choice =
+      encode_as_text(ResumeFlags{.path = folder.path("."), .manifest_hash = hash_bytes("private")});
+  const auto loads = [&](bool spans_machines, Flags own) {
+    EXPECT_TRUE(adopt_checkpoint(settings_of({}).config(), choice, spans_machines, own));
+    return sees_checkpoint(own.resume);
+  };
+  EXPECT_FALSE(loads(true, {.run_folder = "mine"}));
+  EXPECT_TRUE(loads(true, {.fetched_checkpoint = folder.path(".")}));
+  EXPECT_TRUE(loads(false, {}));
 }
 
 class BeginRun : public testing::Test {
