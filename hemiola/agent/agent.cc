@@ -222,9 +222,10 @@ class Agent {
     return refuse(
         "it has begun another run",
         fmt::format("this machine belongs to an earlier run, and joins the new one only if you "
-                    "start `hemiola join` again; to continue the earlier one, use --resume {} "
+                    "start `hemiola join` again; to continue the earlier one, use {} "
                     "at its launcher, or run this on this machine:\n  {}",
-                    launchers_folder_, launch_command(workspace_->path())));
+                    shell_words({"--resume=" + launchers_folder_}),
+                    launch_command(workspace_->path())));
   }
 
   // Files must not change under running nodes.

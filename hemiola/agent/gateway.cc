@@ -120,6 +120,7 @@ void Gateway::probe(Peer& peer, Instant now) {
   peer.next_probe = now + (peer.wants_bypass ? kProbeIntervalIfRelayed : kProbeInterval);
   for (const std::string& text : peer.announced.addresses) {
     net::Address address = net::Address::parse(text);
+    address.kind = net::Address::Kind::tcp;  // or a peer could name any socket of this machine
     if ((address.host == "0.0.0.0" || address.host == "::") && !launcher_host_.empty())
       address.host = launcher_host_;
     ++peer.open_probes;

@@ -105,6 +105,16 @@ TEST_F(Gateways, A_link_to_an_open_machine_or_within_one_needs_no_launcher) {
   EXPECT_EQ(requests_ + segments_, 0);
 }
 
+TEST_F(Gateways, A_peer_cannot_have_a_unix_socket_dialled) {
+  first_.set_peers({{2, 1, {node_.address()}}});
+  net::SocketAddress from;
+  bool was_dialled = false;
+  serve_until([&] {
+    return (was_dialled = static_cast<bool>(node_.accept(from))) || !first_.probes().empty();
+  });
+  EXPECT_FALSE(was_dialled);
+}
+
 TEST_F(Gateways, A_closed_machine_calls_back) {
   announce(true, false);
   open_link(first_);
