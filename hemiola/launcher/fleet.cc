@@ -229,8 +229,8 @@ ResumeFlags Fleet::checkpoint_since(uint32_t number) const try {
   return {};
 }
 
-std::string Fleet::misplaced_result(bool is_complete) const {
-  if (refusals_.empty()) return is_complete && files_ ? results_.find_outdated_file() : "";
+std::string Fleet::misplaced_result() const {
+  if (refusals_.empty()) return "";
   return "a result is missing: " + refusals_.begin()->second + "; correct that, and --resume";
 }
 

@@ -36,6 +36,7 @@ class Fleet : private JobInputs {
   // Lets the job decide, and carries out the effects that concern the machines. Throws Error.
   Job::Effects update();
   Job& job() { return job_; }
+  const Results& results() const { return results_; }
   JobStatus status() const;
   void close(int exit_code);
 
@@ -62,7 +63,7 @@ class Fleet : private JobInputs {
   ResumeFlags checkpoint_since(uint32_t number) const override;
   bool lacks_checkpoint() const override { return results_.lacks_checkpoint(); }
   std::optional<double> age_of_checkpoint() const override { return results_.age_of_checkpoint(); }
-  std::string misplaced_result(bool is_complete) const override;
+  std::string misplaced_result() const override;
   HostsState hosts(bool needs_all) const override;
 
   bool awaits_takeover() const { return !job_.has_had_attempt() && !roster_.processes().empty(); }

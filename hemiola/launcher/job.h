@@ -31,7 +31,7 @@ class JobInputs {
   virtual bool lacks_checkpoint() const = 0;
   virtual std::optional<double> age_of_checkpoint() const = 0;
   // Why a result is not where the user expects it, although it has arrived; or else "".
-  virtual std::string misplaced_result(bool is_complete) const = 0;
+  virtual std::string misplaced_result() const = 0;
 
   struct HostsState {
     bool are_connecting = false;

@@ -82,8 +82,7 @@ std::optional<Job::Decision> Job::about_unheard_work() const {
 JobPolicy::Result Job::result_of_attempt() const {
   const JobPolicy::Result result = attempt_->policy.result();
   if (!has_succeeded(result)) return result;
-  const bool is_complete = result.exit_code == kDoneStatus && roster_.has_results();
-  if (const std::string problem = inputs_.misplaced_result(is_complete); !problem.empty())
+  if (const std::string problem = inputs_.misplaced_result(); !problem.empty())
     return {kFailedStatus, {{ErrorCode::invalid_input, problem}}};
   if (result.exit_code == kStoppedEarlyStatus && !has_signal_ && roster_.has_unseen_end())
     return unavailable("the nodes have stopped, because they had lost the launcher");

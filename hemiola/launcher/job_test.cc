@@ -670,7 +670,7 @@ class ModelFleet : JobInputs {
     if (saved_.step == 0 || sabotage_ == Sabotage::no_checkpoint_is_fresh) return std::nullopt;
     return (now_ - saved_.made_at).seconds();
   }
-  std::string misplaced_result(bool) const override { return ""; }
+  std::string misplaced_result() const override { return ""; }
   HostsState hosts(bool) const override { return {}; }
 
   void launch() {

@@ -157,7 +157,13 @@ int launch(Config config, LaunchOptions options) {
     if (options.task) dismiss_tasks(setup.engine(), options, token, exit_code(error.code()));
     throw;
   }
-  return supervise(setup.flags, *machines);
+  const int code = supervise(setup.flags, *machines);
+  // The machines have gone by now, so that none learns whether it has guessed a file's content.
+  if (code == kDoneStatus && setup.leads_fleet) {
+    if (const std::string problem = machines->results().find_outdated_file(); !problem.empty())
+      throw Error(problem);
+  }
+  return code;
 }
 
 }  // namespace hemiola

@@ -213,7 +213,8 @@ std::string Results::find_outdated_file() const {
       if (!is_outdated_by(file, at->path())) continue;
       return fmt::format(
           "training is complete, but {} is not its result: no node was on this machine to write "
-          "it, so the new one is {}; move or merge the files from {} into place",
+          "it, so the new one is {}; another machine has named the files in {}, so move only those "
+          "into place that your script saves",
           file.string(), at->path().string(), files.string());
     }
   }

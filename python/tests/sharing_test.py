@@ -301,7 +301,7 @@ def test_an_older_file_does_not_pass_for_the_result_of_another_machine(network):
     (fleet.home.disk / "model.safetensors").write_text("an earlier model")
     Path("finish").touch()
     fleet.listen()
-    assert exit_codes(fleet.launcher, fleet.join(network.public("a"))) == [1, 1]
+    assert exit_codes(fleet.launcher, fleet.join(network.public("a"))) == [1, 0]
     assert "run/files/model.safetensors" in Path("launcher.log").read_text()
     assert (fleet.home.disk / "model.safetensors").read_text() == "an earlier model"
 
@@ -319,7 +319,7 @@ def test_nor_does_one_that_the_script_names_otherwise_or_writes_itself(network, 
         fleet.home, "run", f"--listen={PORT}", "-n", "0", "--share", sys.executable, "-c",
         f"import os, hemiola\nrun = hemiola.join()\nrun.state('x', {{'a': 1}})\n{saving}")
     agent = fleet.start(machine, "join", f"{fleet.home.address}:{PORT}", "--yes")
-    assert exit_codes(fleet.launcher, agent) == [1, 1]
+    assert exit_codes(fleet.launcher, agent) == [1, 0]
     assert "model is not its result" in Path("launcher.log").read_text()
 
 
