@@ -62,6 +62,19 @@ TEST(EventStream, Without_a_terminal_there_is_no_live_line_and_no_escape_sequenc
   EXPECT_EQ(out.text(), "epoch 1/1  loss 1  1 s  1 samples/s\n");
 }
 
+TEST(EventStream, A_name_from_a_peer_cannot_control_the_terminal) {
+  const std::string name = "\x1b]0;a\a\xc2\x9b";
+  CapturedOutput out;
+  EventStream events({.out = out.file(), .log = out.file()});
+  const EpochFinished epoch{{1, 1, 1, 1, 1, {{name, 1}}}, 1};
+  events.emit(epoch);
+  events.log(Level::warning, name);
+  for (const std::string& text : {out.text(), to_json_line(epoch)}) {
+    EXPECT_TRUE(text.contains("]0;a")) << text;
+    EXPECT_EQ(text.find_first_of("\x1b\a\x9b"), text.npos) << text;
+  }
+}
+
 TEST(EventStream, Quiet_prints_only_warnings_and_failures) {
   CapturedOutput out, log;
   EventStream events({.quiet = true, .terminal = true, .out = out.file(), .log = log.file()});

@@ -79,11 +79,9 @@ class TerminalPrinter {
   void operator()(const WaitingForDiskSpace&) {}
   void operator()(const StopRequested&) {}
 
-  void operator()(const TextOutput& event) { print(replace_control_characters(event.text)); }
+  void operator()(const TextOutput& event) { print(event.text); }
   void operator()(const MachineJudged& event) { (*this)(LogMessage{Level::warning, event.text}); }
-  void operator()(const BottleneckFound& event) {
-    print("advice:  " + replace_control_characters(event.text) + "\n");
-  }
+  void operator()(const BottleneckFound& event) { print("advice:  " + event.text + "\n"); }
   void operator()(const ActivityEnded&) {
     ticker_.reset();
     show_status("");
@@ -114,11 +112,9 @@ class TerminalPrinter {
   void operator()(const RunFinished& event) {
     ticker_.reset();
     finished_ = true;
-    std::string lines = event.summary ? result_lines(*event.summary, event.folder) : "";
-    if (output_.colour && event.summary) {
-      lines = "\x1b[1m" + lines.insert(lines.find('\n'), "\x1b[0m");
-    }
-    print(lines + std::exchange(model_line_, {}) + std::exchange(report_lines_, {}));
+    const std::string lines = event.summary ? result_lines(*event.summary, event.folder) : "";
+    print(lines + std::exchange(model_line_, {}) + std::exchange(report_lines_, {}),
+          output_.colour && event.summary);
     // The job is done and its results are saved, so a failure here does not change the exit code.
     if (output_.json && event.summary && !write(output_.out, to_json(*event.summary))) {
       const std::string reason = errno_text(errno);
@@ -129,12 +125,11 @@ class TerminalPrinter {
 
   void operator()(const RunFailed& event) {
     ticker_.reset();
-    print_log(replace_control_characters(event.text));
+    print_log(event.text);
   }
 
   void operator()(const LogMessage& event) {
-    if (event.level >= Level::warning || output_.verbose)
-      print_log(replace_control_characters(event.text));
+    if (event.level >= Level::warning || output_.verbose) print_log(event.text);
   }
 
  private:
@@ -158,8 +153,11 @@ class TerminalPrinter {
     status_shown_ = true;
   }
 
-  void print(std::string_view lines) {
+  // Any event may quote a peer or a file, so this and print_log() replace control characters.
+  void print(std::string lines, bool is_first_bold = false) {
     if (output_.quiet || !text_file_) return;
+    lines = replace_control_characters(std::move(lines));
+    if (is_first_bold) lines = "\x1b[1m" + lines.insert(lines.find('\n'), "\x1b[0m");
     const std::lock_guard lock(mutex_);
     erase_status();
     write(text_file_, lines);
@@ -172,7 +170,8 @@ class TerminalPrinter {
     if (text_file_) std::fflush(text_file_);
     // Another process of the job may have drawn a status line on the same terminal.
     const bool erases = shows_status() && ::isatty(::fileno(output_.log)) == 1;
-    write(output_.log, std::string(erases ? kEraseLine : "") + "hemiola: " + line + "\n");
+    write(output_.log, std::string(erases ? kEraseLine : "") +
+                           "hemiola: " + replace_control_characters(line) + "\n");
   }
 
   const Output output_;

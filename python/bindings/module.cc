@@ -2,6 +2,7 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/string_view.h>
 
+#include "hemiola/unstable/io/untrusted.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -12,7 +13,8 @@ void translate_error(const std::exception_ptr& exception, void* type) {
     std::rethrow_exception(exception);
   } catch (const Error& error) {
     const nb::handle error_class(static_cast<PyObject*>(type));
-    const nb::object raised = error_class(python_text(error.what()));
+    // It may quote a peer, and Python prints it as it is.
+    const nb::object raised = error_class(python_text(replace_control_characters(error.what())));
     raised.attr("code") = to_string(error.code());
     PyErr_SetObject(error_class.ptr(), raised.ptr());
   }

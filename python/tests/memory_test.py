@@ -1,6 +1,7 @@
 """Tests fits on one node, which train on data in memory inside the Python process."""
 
 import concurrent.futures
+import io
 import os
 import re
 import signal
@@ -102,3 +103,11 @@ def test_ctrl_c_before_the_first_step_keeps_the_earlier_model(monkeypatch):
     with pytest.raises(KeyboardInterrupt):
         model.fit(clicks())
     assert model.run_ is before
+
+
+def test_an_event_of_another_machine_cannot_control_the_terminal():
+    lines = (rb'{"event": "log", "level": "warning", "text": "\u001b]0;a\u009b\n"}' b"\n"
+             rb'{"event": "progress", "metrics": {"\u001b[2J": 1}}' b"\n")
+    events = program.EventReader(io.BytesIO(lines), program.ProgressBar(verbose=False))
+    events.poll()
+    assert events.warnings == ["?]0;a?\n"] and events.bar.event["metrics"] == {"?[2J": 1}

@@ -224,6 +224,7 @@ void append_string(std::string& out, std::string_view text) {
   while (!text.empty()) {
     const char c = text[0];
     const size_t length = utf8_length(text);
+    const auto last = static_cast<unsigned char>(text[length == 2]);
     if (c == '"' || c == '\\') {
       out += '\\';
       out += c;
@@ -231,10 +232,10 @@ void append_string(std::string& out, std::string_view text) {
       out += "\\n";
     } else if (c == '\t') {
       out += "\\t";
-    } else if (static_cast<unsigned char>(c) < 0x20) {
+    } else if (last < 0x20 || (c == '\xC2' && length == 2 && last < 0xA0)) {  // C0 and C1 controls
       out += "\\u00";
-      out += kHex[c >> 4];
-      out += kHex[c & 15];
+      out += kHex[last >> 4];
+      out += kHex[last & 15];
     } else if (length == 0) {
       out += "\xEF\xBF\xBD";
     } else {

@@ -14,6 +14,7 @@ PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
 FAILED = 1  # the exit status of a job that would fail again, or of an agent that was refused
 STOPPED_EARLY = 130  # the exit status of a job that was asked to stop and has shut down gracefully
 POLL_SECONDS = 0.1
+_CONTROL_CHARACTER = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
 def environment_without_ranks():
@@ -76,6 +77,13 @@ class ProgressBar:
             print("\r" + line.ljust(self.longest), end=end, file=self.out, flush=True)
 
 
+def _without_control_characters(fields):
+    """Other machines write events too, whose names and texts reach the terminal."""
+    def safe(value):
+        return _CONTROL_CHARACTER.sub("?", value) if isinstance(value, str) else value
+    return {safe(name): safe(value) for name, value in fields.items()}
+
+
 class EventReader:
     """Follows a job's events, and passes them on to `delivery` (an EventDelivery or None)."""
 
@@ -89,7 +97,7 @@ class EventReader:
         *lines, self.partial_line = (self.partial_line + self.file.read()).split(b"\n")
         for line in lines:
             try:
-                event = json.loads(line)
+                event = json.loads(line, object_hook=_without_control_characters)
             except ValueError:  # a full disk has cut the line short
                 continue
             if self.delivery:
