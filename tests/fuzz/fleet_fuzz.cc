@@ -104,7 +104,8 @@ class Disk {
 class Receiver {
  public:
   void on(const Status& status) {
-    if (status.machine != 0) roster_->on_status(status, 1, {}, 0, now_);
+    if (status.machine != 0 && status.slots <= kMostSlots)
+      roster_->on_status(status, 1, {}, 0, now_);
   }
   void on(const Proposal& proposal) { roster_->on_proposal(proposal, now_); }
   // Another launcher takes over, from a copy that a peer may have forged.
@@ -146,7 +147,7 @@ class Receiver {
   }
 
  private:
-  static constexpr size_t kWindow = 4;
+  static constexpr size_t kWindow = 4, kMostSlots = 16;
   static constexpr Duration kSilenceLimit = seconds(3);
 
   void start(uint32_t node) {
