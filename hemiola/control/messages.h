@@ -278,11 +278,11 @@ struct Slot {
 struct SavedAttempt {
   struct Process {
     MachineId machine = 0;
-    FileName host;
+    PlainName host;
     uint32_t node = 0, local_rank = 0;
     uint64_t instance = 0;
     bool joins_later = false, precedes_job = false;
-    FileName label;  // of the machine, and of its log
+    PlainName label;  // of the machine, and of its log
     auto fields() {
       return std::tie(machine, host, node, local_rank, instance, joins_later, precedes_job, label);
     }

@@ -9,6 +9,11 @@
 #include "hemiola/unstable/io/untrusted.h"
 
 namespace hemiola {
+namespace {
+
+bool is_odd(unsigned char c) { return !std::isalnum(c) && !std::string_view("-.@_").contains(c); }
+
+}  // namespace
 
 bool is_file_name(std::string_view text) {
   return !text.empty() && text != "." && text != ".." && text.size() <= NAME_MAX &&
@@ -16,6 +21,10 @@ bool is_file_name(std::string_view text) {
 }
 
 bool is_stored_name(std::string_view text) { return is_file_name(text) && text[0] != '.'; }
+
+bool is_plain_name(std::string_view text) {
+  return is_stored_name(text) && text[0] != '-' && std::ranges::none_of(text, is_odd);
+}
 
 bool is_relative_path(std::string_view text) {
   return std::ranges::all_of(std::views::split(text, '/'),
@@ -35,9 +44,6 @@ void refuse_name(std::string_view text) {
 
 std::string as_file_name(std::string text) {
   text.resize(std::clamp<size_t>(text.size(), 1, 100));
-  const auto is_odd = [](unsigned char c) {
-    return !std::isalnum(c) && c != '-' && c != '.' && c != '@';
-  };
   std::ranges::replace_if(text, is_odd, '_');
   if (text[0] == '.' || text[0] == '-') text[0] = '_';
   return text;

@@ -14,6 +14,8 @@ namespace hemiola {
 bool is_file_name(std::string_view text);
 // Of a table, or of a file in a checkpoint or model, which is not hidden either.
 bool is_stored_name(std::string_view text);
+// It is no option and needs no quotes either, so a command for the user to copy may contain it.
+bool is_plain_name(std::string_view text);
 // File names with a slash between each two.
 bool is_relative_path(std::string_view text);
 
@@ -54,9 +56,10 @@ class CheckedName {
 };
 
 using FileName = CheckedName<is_file_name>;
+using PlainName = CheckedName<is_plain_name>;
 using RelativePath = CheckedName<is_relative_path>;
 
-// A short name that resembles any text, and needs no quotes in a shell.
+// A short, plain name that resembles any text.
 std::string as_file_name(std::string text);
 
 }  // namespace hemiola

@@ -40,7 +40,14 @@ TEST(FileName, It_may_be_odd_but_neither_leaves_its_folder_nor_controls_a_termin
     EXPECT_FALSE(can_make<FileName>(text)) << text;
     for (const std::string& path : {text, "a/" + text, text + "/a"})
       EXPECT_FALSE(can_make<RelativePath>(path)) << path;
-    EXPECT_TRUE(can_make<FileName>(as_file_name(text))) << text;
+    EXPECT_TRUE(can_make<PlainName>(as_file_name(text))) << text;
+  }
+}
+
+TEST(FileName, A_plain_one_is_one_word_in_a_shell_and_no_option) {
+  for (const char* text : {"a b", "a;sh", "$(sh)", "--help", ".a"}) {
+    EXPECT_FALSE(can_make<PlainName>(text)) << text;
+    EXPECT_TRUE(can_make<PlainName>(as_file_name(text) + "-2")) << text;
   }
 }
 

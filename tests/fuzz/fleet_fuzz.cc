@@ -113,7 +113,7 @@ class Receiver {
     if (!try_decode<StartupMessage>(saved.startup)) return;  // no agent keeps it
     roster_.emplace(saved, kSilenceLimit, now_);
     for (const MachineStatus& machine : roster_->overview())
-      HEMIOLA_CHECK(is_file_name(machine.name));
+      HEMIOLA_CHECK(is_plain_name(machine.name));
     stream_.rewind();
   }
   void on(const Segment& segment) {
