@@ -195,7 +195,9 @@ JobStatus Fleet::status() const {
                    .checkpoint_age = results_.age_of_checkpoint(),
                    .machines = roster_.overview(),
                    .live_age = (steady_now() - progress_at_).seconds()};
-  if (status.state == "training" && !roster_.hears_most_members()) status.state = "out of contact";
+  if (status.state == "training" &&
+      !(roster_.is_connected(roster_.leader()) && roster_.hears_most_members()))
+    status.state = "out of contact";
   if (const auto progress = decode_as<JobProgress>(progress_)) status.add(*progress);
   return status;
 }
