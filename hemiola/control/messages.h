@@ -242,13 +242,14 @@ struct Offer {
   uint64_t id = 0;
   RelativePath folder;  // within the run's folder
   std::vector<File> files;
-  std::string manifest;  // of a checkpoint or model
-  uint64_t version = 0;  // of a single file: its file_version() at the sender
-  bool removes = false;  // see Workspace::withdraw()
+  std::string manifest;      // of a checkpoint or model
+  uint64_t version = 0;      // of a single file: its file_version() at the sender
+  bool removes = false;      // see Workspace::withdraw()
+  uint32_t age_seconds = 0;  // of the manifest, which keeps it however long the transfer takes
   std::string target() const {
     return manifest.empty() && !files.empty() ? folder.text() / files[0].name : folder.text();
   }
-  auto fields() { return std::tie(id, folder, files, manifest, version, removes); }
+  auto fields() { return std::tie(id, folder, files, manifest, version, removes, age_seconds); }
 };
 
 // The next bytes of the files, which never belong to two of them.

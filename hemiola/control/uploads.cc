@@ -19,6 +19,7 @@
 namespace hemiola::fleet {
 namespace {
 
+constexpr uint32_t kLongestAge = 1 << 30;  // in seconds; more could overflow the clock
 constexpr size_t kChunkBytes = 64 << 10;
 // One sync of a whole large file would stall the event loop, and with it the relay.
 constexpr uint64_t kSyncBytes = 16 << 20;
@@ -69,6 +70,14 @@ uint64_t file_version(const std::string& path) {
   return mix(mix(info.st_ino, info.st_size), info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
 }
 
+std::optional<double> age_of_file(const std::string& path) {
+  std::error_code is_absent;
+  const auto time = std::filesystem::last_write_time(path, is_absent);
+  if (is_absent) return std::nullopt;
+  return std::max(0.0,
+                  std::chrono::duration<double>(std::chrono::file_clock::now() - time).count());
+}
+
 uint64_t OutgoingFiles::add(const std::string& path, const net::Fd& kept) {
   net::Fd fd(open_regular_file(path, O_RDONLY | O_CLOEXEC));
   if (!fd && kept) fd = net::Fd(::fcntl(kept.get(), F_DUPFD_CLOEXEC, 0));
@@ -100,6 +109,7 @@ OutgoingFiles OutgoingFiles::folder(const std::string& path, const std::string& 
   OutgoingFiles files;
   const std::string text = read_regular_file(manifest_in(path));
   files.offer_ = {.id = random_id(), .folder = name, .manifest = text};
+  files.offer_.age_seconds = static_cast<uint32_t>(age_of_file(manifest_in(path)).value_or(0));
   for (const StoredFile& file : parse_manifest(text, manifest_in(path)).files()) {
     if (!with_tensors && file.name.ends_with(".safetensors")) continue;
     files.offer_.files.push_back({file.name, files.add(path + "/" + file.name), file.crc32});
@@ -152,6 +162,8 @@ std::optional<Answer> IncomingFiles::on(const Offer& offer) {
     return Answer{.offer = offer.id, .wants_chunks = true, .received_bytes = received_bytes_};
   discard();
   offer_ = offer;
+  written_at_ = std::chrono::file_clock::now() -
+                std::chrono::seconds(std::min(offer.age_seconds, kLongestAge));
   const auto begin = [this] {
     const Place place = choose_(offer_);
     if (place.folder.empty()) return;
@@ -224,7 +236,10 @@ void IncomingFiles::move_to(const Place& place) {
                     target);
   }
   require_written(disk().sync_folder(place.folder) == 0, place.folder);
-  if (!place.manifest.empty()) publish_file(manifest_in(place.folder), place.manifest);
+  if (std::error_code ignored; !place.manifest.empty()) {
+    publish_file(manifest_in(place.folder), place.manifest);
+    std::filesystem::last_write_time(manifest_in(place.folder), written_at_, ignored);
+  }
   place.on_arrival();
 }
 

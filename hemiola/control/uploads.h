@@ -4,6 +4,7 @@
 #pragma once
 
 #include <deque>
+#include <filesystem>
 #include <functional>
 
 #include "hemiola/control/messages.h"
@@ -25,6 +26,9 @@ bool is_reserved(const std::string& name);
 
 // Changes whenever the file does, and is the same on machines that share it. 0 if there is none.
 uint64_t file_version(const std::string& path);
+
+// The seconds since it was written. Empty if there is none.
+std::optional<double> age_of_file(const std::string& path);
 
 // It keeps the files open, so that a slow transfer outlasts their removal.
 class OutgoingFiles {
@@ -94,7 +98,8 @@ class IncomingFiles {
 
   const Choose choose_;
   Offer offer_;
-  std::string staging_;  // empty unless a transfer is under way
+  std::filesystem::file_time_type written_at_;  // at its sender, by this clock
+  std::string staging_;                         // empty unless a transfer is under way
   uint64_t received_bytes_ = 0;
   net::Fd file_;
   uint64_t missing_bytes_ = 0;       // of file_

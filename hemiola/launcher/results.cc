@@ -177,12 +177,9 @@ std::string Results::keep_oldest_checkpoint() const {
 }
 
 std::optional<double> Results::age_of_checkpoint() const {
-  using Clock = std::filesystem::file_time_type::clock;
   for (auto places = checkpoints_in(checkpoints_); !places.empty(); places.pop_back()) {
-    std::error_code is_incomplete;
-    const auto time =
-        last_write_time(std::filesystem::path(places.back().path) / kManifestFile, is_incomplete);
-    if (!is_incomplete) return std::chrono::duration<double>(Clock::now() - time).count();
+    if (const auto age = age_of_file(places.back().path + "/" + std::string(kManifestFile)))
+      return age;
   }
   return std::nullopt;
 }

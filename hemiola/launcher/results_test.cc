@@ -164,6 +164,14 @@ TEST_F(Uploads, A_checkpoint_is_late_from_its_appearance_until_its_arrival) {
   EXPECT_EQ(delay_a_minute_later() + delay_a_minute_later(), 0);
 }
 
+TEST_F(Uploads, A_checkpoint_that_arrives_late_keeps_its_age) {
+  fs::last_write_time(save(1, 1) + "/manifest.json",
+                      std::chrono::file_clock::now() - std::chrono::hours(1));
+  upload();
+  EXPECT_GE(results_.age_of_checkpoint(), 3599);
+  EXPECT_LT(results_.age_of_checkpoint(), 2 * 3600);
+}
+
 TEST_F(Uploads, The_checkpoint_that_is_furthest_in_training_wins_whatever_its_number_and_sender) {
   role_ = Role::other;
   const auto after = [this](uint32_t number, uint32_t progress) {
