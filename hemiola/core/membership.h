@@ -52,7 +52,7 @@ struct Membership {
   std::vector<Member> leaving;
   // Whether workers have run in an earlier generation.
   bool begun = false;
-  // Encodes the run and the checkpoint to resume from. The first leader sets it.
+  // Encodes the ResumeFlags of the checkpoint to resume from. The first leader sets it.
   std::string run;
 
   size_t nodes() const { return members.size(); }
