@@ -137,12 +137,14 @@ class _Kernel:
     def __init__(self, full_name):
         self._namespace, _, rest = full_name.partition("::")
         self._name, _, overload = rest.partition(".")
-        packet = getattr(getattr(torch.ops, self._namespace), self._name)
-        self._operator = self._compute = getattr(packet, overload or "default")
+        self._overloads = getattr(getattr(torch.ops, self._namespace), self._name)
+        self._operator = self._compute = getattr(self._overloads, overload or "default")
         if not overload and self._name in _WRAPPERS:
             self._compute = _WRAPPERS[self._name](self._operator)
         self._is_random = torch.Tag.nondeterministic_seeded in self._operator.tags
         self._parameters = [parameter.name for parameter in self._operator._schema.arguments]
+        self._is_tensor = [isinstance(parameter.type, torch.TensorType)
+                           for parameter in self._operator._schema.arguments]
         self._written = [parameter.name for parameter in self._operator._schema.arguments
                          if parameter.alias_info and parameter.alias_info.is_write]
 
@@ -160,8 +162,12 @@ class _Kernel:
         _launch()
         if self._waits(arguments):
             torch.cuda.current_stream(device).synchronize()
+        # Python gets a wrapped number as a number, which may need another overload.
+        has_number = any(is_tensor and isinstance(value, (int, float))
+                         for is_tensor, value in zip(self._is_tensor, arguments))
+        compute = self._overloads if has_number else self._compute
         with self._randomness(host_options, device):
-            result = self._compute(*host_arguments, **host_options)
+            result = compute(*host_arguments, **host_options)
         if self._name in _UNLIKE and result is not None:
             _map(functools.partial(_change_last_bits, device), result)
         given = dict(zip(self._parameters, arguments)) | options

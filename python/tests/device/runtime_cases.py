@@ -20,6 +20,12 @@ def download_on(stream, tensor):
         return tensor.to("cpu", non_blocking=True)
 
 
+def test_an_operand_may_be_a_number():
+    tensor = torch.arange(4, device="cuda")
+    assert (tensor % 3).tolist() == [0, 1, 2, 0] and (tensor & 1).tolist() == [0, 1, 0, 1]
+    assert (tensor * 0.5).tolist() == [0, 0.5, 1, 1.5]
+
+
 def test_a_download_holds_garbage_until_somebody_waits_for_it():
     tensor, stream = torch.ones((), device="cuda"), torch.cuda.current_stream()
     before = stream.record_event()
