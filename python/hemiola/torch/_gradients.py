@@ -85,7 +85,7 @@ class Gradients:
 
 
 class MeanGradients:
-    """The weighted mean gradient of this node's micro-batches. A single gradient is not copied."""
+    """The weighted mean gradient of this node's micro-batches."""
 
     def __init__(self, parameters: Sequence[torch.Tensor]) -> None:
         self._parameters = parameters
@@ -110,6 +110,9 @@ class MeanGradients:
                 mean.lerp_(gradient, fraction)
             elif mean is not None:
                 mean.mul_(1 - fraction)
+            elif gradient is not None and gradient.is_cuda:
+                # It may belong to a CUDA graph, which the next micro-batch replays.
+                self._dense[number] = gradient * fraction
             elif gradient is not None:
                 self._dense[number] = gradient if fraction == 1 else gradient.mul_(fraction)
 

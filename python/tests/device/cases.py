@@ -282,6 +282,17 @@ def test_lasting_updates_without_any_gradient_are_refused(script, is_refused):
                 optimizer.step()
 
 
+@pytest.mark.parametrize("scheme", ["exact", "gossip"])
+def test_micro_batches_may_write_their_gradients_to_the_same_memory_as_cuda_graphs_do(scheme):
+    model = nn.ParameterList([torch.zeros(3)]).to(DEVICE)
+    output_of_graph = torch.zeros(3, device=DEVICE)
+    with join(model, scheme=scheme) as run:
+        for step in run.loader(torch.tensor([1.0, 2, 4, 9]), 4, 1):
+            for value in step:
+                model[0].grad = output_of_graph.fill_(value.item())
+            assert model[0].grad.tolist() == pytest.approx([4] * 3)
+
+
 def test_torchao_may_quantise_frozen_weights_but_not_the_optimizer(tmp_path):
     import safetensors.torch
     from torchao.optim import AdamW8bit
