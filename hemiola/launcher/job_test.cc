@@ -154,6 +154,12 @@ class ModelFleet : JobInputs {
     }
   }
 
+  void cut_off(Agent& agent, Duration span) { cut(agent, now_ + span); }
+  void kill_nodes(Agent& agent) {
+    for (auto& [instance, child] : agent.children) end(agent, child);
+    last_fault_ = std::max(last_fault_, now_);
+  }
+
   // Returns how long it took.
   Duration run_until(const std::function<bool()>& condition) {
     const Instant start = now_;
@@ -730,9 +736,9 @@ class ModelFleet : JobInputs {
   // ---- The oracle
 
   // Whether the launcher has waited long enough for this step. It cannot know of the work since it
-  // last heard the machine.
+  // last heard the machine, or another with the model.
   bool is_overdue(const Agent& agent, uint32_t step) const {
-    const Duration away = now_ - agent.last_contact + seconds(2);
+    const Duration away = now_ - std::max(agent.last_contact, model_heard_at_) + seconds(3);
     const Duration steps{kTick.ns * (int64_t{step} - saved_.step)};
     const Duration work = std::min(steps, now_ - saved_.made_at) - away;
     return away >= std::clamp(work, kSilence, kPatience);
@@ -796,6 +802,7 @@ class ModelFleet : JobInputs {
 
   void check_freshness_and_progress() {
     for (Agent& agent : agents_) {
+      if (is_good(agent) && last_step_at_ == now_) model_heard_at_ = now_;
       if (!is_good(agent) || last_step_at_ != now_) agent.good_since = now_;
       const Duration limit = kInterval + kInterval + kSilence + kSaving;
       require(now_ - agent.good_since < limit || saved_.step + limit.ns / kTick.ns >= step_,
@@ -862,6 +869,7 @@ class ModelFleet : JobInputs {
 
   uint32_t step_ = 0;
   Duration allowed_wait_;
+  Instant model_heard_at_;
   int attempts_ = 0;
   bool is_done_ = false, has_no_disk_ = false, has_saved_last_step_ = false;
   std::vector<std::string> notices_;
@@ -936,6 +944,15 @@ TEST_F(RentedMachines,
   const Duration pause = time_until_restart();
   EXPECT_GE(pause, kSilence);
   EXPECT_LT(pause, seconds(60));
+}
+
+TEST_F(RentedMachines, The_wait_begins_when_the_last_member_that_the_launcher_hears_has_ended) {
+  fleet_.cut_off(first_, seconds(70));
+  fleet_.run_for(seconds(50));
+  fleet_.kill_nodes(second_);
+  fleet_.run_for(seconds(60));
+  EXPECT_EQ(fleet_.attempts(), 1);
+  EXPECT_TRUE(fleet_.has_stepped());
 }
 
 TEST_F(RentedMachines, The_job_waits_no_longer_than_its_patience_however_much_is_unsaved) {

@@ -235,20 +235,19 @@ bool Roster::may_have_work(const Machine& machine) const {
   return machine.has_member && (runs_member(machine.status.machine) || is_busy(machine.status));
 }
 
-Duration Roster::silence_of(const Machine& machine) const {
-  return hears_until_ - std::max(machine.last_heard, hears_since_);
+Duration Roster::silence_since(Instant last_heard) const {
+  return hears_until_ - std::max(last_heard, hears_since_);
 }
 
 Roster::UnheardWork Roster::unheard_work() const {
-  UnheardWork unheard;
-  if (hears_model()) return unheard;
+  if (hears_model()) return {};
+  UnheardWork unheard{.last_heard = model_heard_at_};
   for (const auto& [id, machine] : machines_) {
     if (is_heard(machine) || !may_have_work(machine)) continue;
     unheard.machines.push_back(id);
-    if (machine.last_heard < unheard.last_heard) continue;
-    unheard.last_heard = machine.last_heard;
-    unheard.silence = silence_of(machine);
+    unheard.last_heard = std::max(unheard.last_heard, machine.last_heard);
   }
+  unheard.silence = silence_since(unheard.last_heard);
   return unheard;
 }
 
@@ -437,7 +436,7 @@ void Roster::update(Instant now) {
   }
   std::vector<MachineId> gone;
   for (const auto& [id, machine] : machines_) {
-    const Duration silence = silence_of(machine);
+    const Duration silence = silence_since(machine.last_heard);
     // A predecessor that still answers has only had its disk cloned.
     const bool has_ended =
         silence > kOutage && (succeeded.contains(id) || (hears_member && was_evicted(machine)));
@@ -449,6 +448,8 @@ void Roster::update(Instant now) {
   for (const MachineId id : gone) remove(id);
 
   for (auto& [node, p] : processes_) {
+    if (has_model(p))
+      model_heard_at_ = std::max(model_heard_at_, machines_.at(p.machine).last_heard);
     if (p.state.running && p.state.report.awaits_code) {
       const bool blocks_spare = has_own_code(p.machine) && slots() > max_nodes_;
       p.orders.kill = p.orders.kill || blocks_spare || status_of(p.machine).is_leaving;

@@ -5,8 +5,8 @@
 //  - Silence counts against a machine only while another one is heard, because otherwise the
 //    launcher may be the one that is cut off.
 //  - A silent machine keeps its members. The nodes may still reach each other, and remove it if
-//  they
-//    do not. Its nodes are then free for others. If no heard member has the model, the Job decides.
+//    they do not. Its nodes are then free for others. If no heard member has the model, the Job
+//    decides.
 //  - Just after an outage no running process is removed, because its links may have been relayed.
 //  - A minority of the members may remove the others only if the launcher does not hear those
 //    either, or if they have not acted within the silence limit. After an outage it first gives
@@ -82,7 +82,7 @@ class Roster {
   // has the model.
   struct UnheardWork {
     std::vector<MachineId> machines;
-    Instant last_heard;     // any of them
+    Instant last_heard;     // any of them, or another member with the model
     Duration silence = {};  // since then, as far as it counts
   };
   UnheardWork unheard_work() const;
@@ -182,7 +182,7 @@ class Roster {
   bool has_model(const Process& process) const;
   bool hears_model() const;
   bool may_have_work(const Machine& machine) const;
-  Duration silence_of(const Machine& machine) const;
+  Duration silence_since(Instant last_heard) const;
   bool was_evicted(const Machine& machine) const;
   // Places the free nodes below `end`.
   std::vector<uint32_t> place_nodes(std::vector<const Machine*> machines, uint32_t end);
@@ -209,7 +209,8 @@ class Roster {
 
   const Duration silence_limit_;
   Instant now_;
-  Instant hears_since_, hears_until_;      // some machine has been heard all the time in between
+  Instant hears_since_, hears_until_;  // some machine has been heard all the time in between
+  Instant model_heard_at_;
   Instant recovers_since_, recovered_at_;  // from the latest series of outages
   Instant awaits_returns_until_;  // of the other machines that the same outage may have hit
   std::map<MachineId, Machine> machines_;
