@@ -72,10 +72,11 @@ std::optional<Job::Decision> Job::about_unheard_work() const {
   if (!could_begin || silence < Roster::kRecovery) return Decision{};
   return Decision{
       What::wait_for_work,
-      {fmt::format("{} may still be training, so the job waits up to {} for an answer before it "
-                   "goes back to what it has saved; to go on at once, run\n  hemiola leave {} {}",
-                   fmt::join(names, ", "), human_seconds(std::round(limit.seconds())),
-                   shell_words({flags_.run_folder}), fmt::join(names, " "))}};
+      {fmt::format(
+          "{} may still be training, so the job waits up to {} for an answer before it "
+          "goes back to what it has saved; to go on at once, run\n  hemiola leave --out {} {}",
+          fmt::join(names, ", "), human_seconds(std::round(limit.seconds())),
+          shell_words({flags_.run_folder}), fmt::join(names, " "))}};
 }
 
 // The processes have succeeded only if their results are here.

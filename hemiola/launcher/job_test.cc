@@ -932,7 +932,7 @@ TEST_F(RentedMachines, An_outage_that_is_shorter_than_the_unsaved_work_loses_not
   EXPECT_EQ(fleet_.attempts(), 1);
   const auto announces_wait = [](const std::string& text) {
     return text.starts_with("vm, vm-2 may still be training, so the job waits up to 7") &&
-           text.ends_with("hemiola leave run vm vm-2");
+           text.ends_with("hemiola leave --out run vm vm-2");
   };
   EXPECT_EQ(std::ranges::count_if(fleet_.notices(), announces_wait), 1);
 }

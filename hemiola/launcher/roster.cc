@@ -65,7 +65,9 @@ Roster::Roster(const SavedAttempt& saved, Duration silence_limit, Instant now)
                              .precedes_job = p.precedes_job,
                              .running = true};
     processes_[p.node] = {p.machine, state, {p.instance}};
-    machines_[p.machine].has_member |= membership_.has(NodeId{p.node}, p.instance);
+    // A job of one node stores no membership.
+    machines_[p.machine].has_member |=
+        membership_.has(NodeId{p.node}, p.instance) || max_nodes_ == 1;
     if (retired_.contains(places_[p.node])) request(p.node, NodeProcess::Request::leave);
   }
   for (auto& [id, machine] : machines_) give_label(machine);  // its successor may have taken it
@@ -209,8 +211,8 @@ bool Roster::runs_member(MachineId machine) const {
 
 // A process of an earlier launcher may have it, until its agent says otherwise.
 bool Roster::has_model(const Process& p) const {
-  return p.state.running && membership_.has(NodeId{p.state.node}, p.state.instance) &&
-         (p.state.report.advanced || p.state.pid == 0);
+  return p.state.running && is_member(p) &&
+         (p.state.report.advanced || (p.state.pid == 0 && machines_.at(p.machine).has_member));
 }
 
 bool Roster::keeps_model(const Membership& next) const {
@@ -290,6 +292,7 @@ void Roster::take_states(const Status& status) {
     p.state.joins_later = chosen.joins_later;
     p.state.precedes_job = chosen.precedes_job;
     p.orders.startup.clear();
+    if (has_model(p)) machines_.at(p.machine).has_member = true;
     if (p.state.report.joined) machines_.at(p.machine).is_deferred = false;
     if (p.state.becomes_standby() || is_member(p))
       machines_.at(p.machine).is_dismissed = p.state.becomes_standby();
