@@ -322,6 +322,7 @@ class Agent {
     const std::string earlier = std::exchange(attached_key_, uplink_.launcher_key());
     if (!earlier.empty() && earlier != attached_key_) {
       left_keys_.insert(earlier);
+      policy_.on_new_launcher();
       workspace_->forget_uploads();
     }
     launchers_folder_ = welcome.run_folder;

@@ -72,18 +72,21 @@ void AgentPolicy::obey(const std::vector<ProcessState>& processes, Instant now, 
   const Membership& stored = orders_->membership;
   for (const ProcessState& p : processes) {
     if (std::ranges::contains(orders_->processes, p.instance, &Orders::Process::instance)) continue;
-    const bool goes_on = orders_->attempt == attempt_ && !stored.has(NodeId{p.node}, p.instance);
-    // A successor's copy of the membership may be too old to have it.
-    const bool was_removed = goes_on && stored.generation >= generation_;
+    const bool is_same_attempt = orders_->attempt == attempt_;
+    // A successor's copy may be too old to have it, and the job then goes on without it.
+    const bool is_unknown = is_same_attempt && has_new_launcher_;
+    const bool was_removed = is_same_attempt && !stored.has(NodeId{p.node}, p.instance) &&
+                             stored.generation >= generation_;
     if (was_removed || !p.running || !p.report.advanced || !obeyed_.contains(p.instance)) {
       forget(p.instance, actions);
     } else {
       abandoned_[p.instance] = now;
       actions.processes.push_back(
-          ask_to_end(p, goes_on ? Request::launcher_lost : Request::end_job));
+          ask_to_end(p, is_unknown ? Request::launcher_lost : Request::end_job));
     }
   }
   if (!abandoned_.empty()) return;
+  has_new_launcher_ = false;
   attempt_ = orders_->attempt;
   generation_ = stored.generation;
   for (Orders::Process news : orders_->processes) {

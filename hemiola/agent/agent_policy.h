@@ -33,6 +33,8 @@ class AgentPolicy {
       : keeps_dialling_(keeps_dialling), patience_(patience), last_contact_(now) {}
 
   void on_attached(Duration patience);
+  // Another launcher has taken over, from a copy of the run.
+  void on_new_launcher() { has_new_launcher_ = true; }
   // The launcher is lost, or has answered without attaching the agent yet.
   void on_detached(Instant now);
   void on_orders(Orders orders) { orders_ = std::move(orders); }
@@ -60,8 +62,9 @@ class AgentPolicy {
   Duration patience_;
   Instant last_contact_;
   bool is_attached_ = false, is_leaving_ = false, has_asked_to_leave_ = false, is_refused_ = false;
-  std::optional<Orders> orders_;  // until they are obeyed
-  uint64_t attempt_ = 0;          // of the last ones that were
+  bool has_new_launcher_ = false;  // none of whose orders it has obeyed
+  std::optional<Orders> orders_;   // until they are obeyed
+  uint64_t attempt_ = 0;           // of the last ones that were
   Generation generation_;
   std::map<uint64_t, Orders::Process> obeyed_;  // by instance
   std::map<uint64_t, Instant> abandoned_;       // likewise, with the time

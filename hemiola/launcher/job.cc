@@ -59,7 +59,7 @@ void Job::carry_out(const Decision& decision) {
   if (decision.what == wait_for_machines) {
     lacks_machines_since_ = lacks_machines_since_.value_or(now_);
   } else if (decision.what == give_up_work) {
-    for (const MachineId machine : decision.machines) roster_.remove(machine);
+    for (const MachineId machine : decision.machines) give_up(machine);
   } else if (decision.what == try_again) {
     if (roster_.membership().nodes() > 0) paused_since_ = now_;
     if (!decision.was_false_start)
@@ -75,6 +75,11 @@ void Job::carry_out(const Decision& decision) {
   } else if (decision.what == begin || decision.what == take_over) {
     begin_attempt(decision.what == take_over);
   }
+}
+
+void Job::give_up(MachineId machine) {
+  roster_.remove(machine);
+  effects_.given_up.push_back(machine);
 }
 
 // ---- The processes of an attempt
@@ -176,7 +181,7 @@ ControlResponse Job::resize(const ControlRequest& request, Instant now) {
     return std::ranges::contains(unheard, roster_.machine_labelled(name));
   };
   if (!request.machines.empty() && std::ranges::all_of(request.machines, is_unheard)) {
-    for (const std::string& name : request.machines) roster_.remove(roster_.machine_labelled(name));
+    for (const std::string& name : request.machines) give_up(roster_.machine_labelled(name));
     return {true, fmt::format("gave up {}\n", fmt::join(request.machines, ", "))};
   }
   if (!attempt_) return {false, "the job has no running nodes\n"};

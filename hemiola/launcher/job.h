@@ -76,6 +76,7 @@ class Job {
     std::vector<std::string> notices;
     std::vector<RunEvent> events;
     std::vector<MachineId> departures;  // they are to be asked to leave
+    std::vector<MachineId> given_up;    // although they may have unsaved work
     bool has_begun_attempt = false;     // with new processes
     std::optional<int> exit_code;
     std::string exit_table;  // empty if it would add nothing to the reason of a failure
@@ -128,6 +129,7 @@ class Job {
     return is_open_to_machines() ? config_.cluster.nodes : options_.task.value().size;
   }
   void carry_out(const Decision& decision);
+  void give_up(MachineId machine);
 
   void begin_attempt(bool takes_over);
   void consult_policy();

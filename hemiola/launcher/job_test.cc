@@ -314,6 +314,7 @@ class ModelFleet : JobInputs {
     for (const SavedAttempt::Process& p : attempt_.processes) newest_[p.node] = p.instance;
     for (Agent& agent : agents_) {
       agent.has_new_checkpoint = true;
+      agent.policy.on_new_launcher();
       // It cannot wait for a machine of which it knows nothing.
       const bool is_known = std::ranges::contains(attempt_.processes, agent.status.machine,
                                                   &SavedAttempt::Process::machine);
@@ -557,8 +558,10 @@ class ModelFleet : JobInputs {
     const auto could_go_on = [&](const Peer& peer) {
       return peer.agent != &agent && is_good(*peer.agent);
     };
-    require(child.attempt == stopped_attempt_ || std::ranges::none_of(members, could_go_on),
-            "needless stop");
+    // Members that the launcher has given up save, even if they return together.
+    const bool is_wanted =
+        child.attempt != stopped_attempt_ && child.attempt == attempt_.id && !has_given_up_;
+    require(!is_wanted || std::ranges::none_of(members, could_go_on), "needless stop");
     // A stop first waits a moment for the removal of members that have failed.
     const bool is_whole = members.size() == child.known.nodes();
     if (!is_whole && random_.chance(0.7)) return;
@@ -698,6 +701,7 @@ class ModelFleet : JobInputs {
   void supervise() {
     const Job::Effects effects = job_->update(now_);
     notices_.append_range(effects.notices);
+    has_given_up_ = !effects.has_begun_attempt && (has_given_up_ || !effects.given_up.empty());
     if (effects.has_begun_attempt) check_begin();
     keep_attempt();
     for (const auto& dismissal : roster().take_dismissals()) {
@@ -871,7 +875,7 @@ class ModelFleet : JobInputs {
   Duration allowed_wait_;
   Instant model_heard_at_;
   int attempts_ = 0;
-  bool is_done_ = false, has_no_disk_ = false, has_saved_last_step_ = false;
+  bool is_done_ = false, has_given_up_ = false, has_no_disk_ = false, has_saved_last_step_ = false;
   std::vector<std::string> notices_;
   std::map<std::pair<uint64_t, Generation>, std::string> published_;  // by attempt
   std::set<std::pair<MachineId, MachineId>> probed_;
@@ -905,6 +909,23 @@ TEST(Job, The_oracle_notices_sabotage) {
                                        {hung_disk_collects, "no fresh checkpoint"}}) {
     for (uint64_t seed = 0; ModelFleet(seed, sabotage).sweep() != flaw; ++seed)
       ASSERT_LT(seed, 1000u) << flaw;
+  }
+}
+
+TEST(AgentPolicy, A_member_that_is_no_longer_listed_stops_the_others_only_if_it_was_given_up) {
+  for (const bool is_successor : {false, true}) {
+    AgentPolicy policy(true, kPatience, {});
+    const Membership members{Generation{1}, {{.node = NodeId{0}, .instance = 7}}};
+    policy.on_attached(kPatience);
+    policy.on_orders({.attempt = 1, .membership = members, .processes = {{7, "startup"}}});
+    policy.update({}, false, {});
+    if (is_successor) policy.on_new_launcher();
+    policy.on_orders({.attempt = 1, .membership = members});
+    const auto actions = policy.update(
+        {{.instance = 7, .report = {.joined = true, .advanced = true}, .running = true}}, false,
+        {});
+    EXPECT_EQ(static_cast<Request>(actions.processes.at(0).request),
+              is_successor ? Request::launcher_lost : Request::end_job);
   }
 }
 
