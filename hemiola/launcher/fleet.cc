@@ -254,6 +254,7 @@ Job::Effects Fleet::update() {
     if (!roster_.status_of(roster_.leader()).sees_run_folder)
       open_first_files(roster_.common_startup().flags.resume);
   }
+  given_up_.insert_range(effects.given_up);
   for (const MachineId machine : effects.departures) ask_to_leave(machine);
   send_dismissals();
   follow_progress();
@@ -479,7 +480,7 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
     answer(from, uploads_of(from.machine).on(*offer), now);
   } else if (const auto* chunk = std::get_if<Chunk>(&message)) {
     const auto last = uploads_of(from.machine).on(*chunk);
-    if (last && last->error.empty()) refusals_.erase(uploads_of(from.machine).offer().target());
+    if (last && last->error.empty()) on_arrival(from.machine, uploads_of(from.machine).offer());
     answer(from, last, now);
   } else if (const auto* reply = std::get_if<Answer>(&message)) {
     on_answer(from, *reply);
@@ -548,6 +549,14 @@ void Fleet::answer(Connection& to, const std::optional<Answer>& answer, Instant 
     throw Error(answer->error + "; the machines keep the results, and upload them after --resume",
                 ErrorCode::disk_full);
   }
+}
+
+void Fleet::on_arrival(MachineId sender, const Offer& offer) {
+  refusals_.erase(offer.target());
+  if (offer.folder != "checkpoints" || !given_up_.erase(sender) || !job_.has_attempt()) return;
+  notice(roster_.label_of(sender) +
+         " has returned with the work of the earlier attempt; if that is further than the job is "
+         "now, stop the job with Ctrl-C, and --resume continues from there");
 }
 
 void Fleet::on_answer(Connection& from, const Answer& answer) {

@@ -90,6 +90,7 @@ class Fleet : private JobInputs {
   void on_status(Connection& from, Status status, Instant now);
   void answer(Connection& to, const std::optional<Answer>& answer, Instant now);
   void forward(const Connection& from, auto message);
+  void on_arrival(MachineId sender, const Offer& offer);
   void on_answer(Connection& from, const Answer& answer);
   Connection* connection_of(MachineId machine);
   // Skips a repetition of the last notice.
@@ -130,6 +131,7 @@ class Fleet : private JobInputs {
   std::optional<Instant> disk_fails_since_;
   // Why results were not stored, by their path, until a later version is.
   std::map<std::string, std::string> refusals_;
+  std::set<MachineId> given_up_;  // until they have uploaded a checkpoint
   bool has_news_ = false;
 };
 
