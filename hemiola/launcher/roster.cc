@@ -839,7 +839,7 @@ bool Roster::is_collecting() const {
 bool Roster::hears_most_members() const {
   const auto heard = std::ranges::count_if(membership_.members, [&](const Member& member) {
     const auto found = processes_.find(member.node.value);
-    return found != processes_.end() && !is_silent(machines_.at(found->second.machine));
+    return found != processes_.end() && is_connected(found->second.machine);
   });
   return 2 * heard > std::ssize(membership_.members);
 }

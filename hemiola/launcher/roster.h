@@ -58,7 +58,9 @@ class Roster {
   void update(Instant now);
 
   bool has(MachineId machine) const { return machines_.contains(machine); }
-  bool is_connected(MachineId machine) const { return !is_silent(machines_.at(machine)); }
+  bool is_connected(MachineId machine) const {
+    return has(machine) && !is_silent(machines_.at(machine));
+  }
   const Status& status_of(MachineId machine) const { return machines_.at(machine).status; }
   // Its MachineStatus::name, and the reverse. They return "" and 0 if there is no such machine.
   std::string label_of(MachineId machine) const;
