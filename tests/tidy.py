@@ -142,7 +142,7 @@ EXCEPTIONS = {
     "hemiola/launcher/blame.cc": "a part of the policy: job_policy_test.cc",
     "hemiola/control/process_state.cc": "a part of the policy: job_policy_test.cc",
     "hemiola/control/work_notes.cc": "needs real processes: python/tests/run_faults_test.py",
-    "hemiola/agent/node_process.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/agent/node_process.cc": "a part of the agent: supervisor_test.cc",
     "hemiola/control/run_identity.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/control/membership_store.cc": "needs its server: agent/membership_server_test.cc",
     "hemiola/control/supervisor_link.cc": "a part of the supervisor: supervisor_test.cc",

@@ -1,7 +1,6 @@
 #include "hemiola/launcher/fleet.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <filesystem>
 

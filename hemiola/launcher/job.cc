@@ -20,9 +20,7 @@ Job::Job(const EngineConfig& config, const LaunchOptions& options, const JobInpu
       now_(now),
       flags_(std::move(start.flags)),
       unseen_checkpoints_(start.next_checkpoint),
-      roster_(start.inherited, config.cluster.silence_limit, now) {
-  if (!has_predecessor_) works_since_ = now;
-}
+      roster_(start.inherited, config.cluster.silence_limit, now) {}
 
 void Job::on_signal(int signal, Instant now) {
   has_signal_ = true;
@@ -47,10 +45,11 @@ Job::Effects Job::update(Instant now) {
 
 void Job::carry_out(const Decision& decision) {
   using enum Decision::What;
-  const Decision last = std::exchange(last_, decision);
-  const bool is_repeated = decision.what == last.what &&
-                           (decision.what == wait_for_work || decision.reasons == last.reasons);
+  const bool is_repeated = decision.what == last_.what &&
+                           (decision.what == wait_for_work || decision.reasons == last_.reasons);
   if (!is_repeated) effects_.notices.append_range(decision.reasons);
+  // A pause in the wait for machines is no reason to announce it again.
+  if (!decision.reasons.empty() || last_.what != wait_for_machines || attempt_) last_ = decision;
   if (decision.newer_checkpoint) {
     flags_.resume = decision.newer_checkpoint;
     flags_.resumes_own_checkpoint = has_had_attempt_;
@@ -72,8 +71,8 @@ void Job::carry_out(const Decision& decision) {
     effects_.events.append_range(decision.failures);
     effects_.exit_code = decision.exit_code;
     if (attempt_ && attempt_->has_notable_end) effects_.exit_table = exit_table(attempt_->ends);
-  } else if (decision.what == begin || decision.what == take_over) {
-    begin_attempt(decision.what == take_over);
+  } else if (decision.what == begin) {
+    begin_attempt();
   }
 }
 
@@ -84,7 +83,8 @@ void Job::give_up(MachineId machine) {
 
 // ---- The processes of an attempt
 
-void Job::begin_attempt(bool takes_over) {
+void Job::begin_attempt() {
+  const bool takes_over = roster_.can_take_over();
   has_had_attempt_ = true;
   lacks_machines_since_.reset();
   if (!takes_over) {

@@ -58,8 +58,7 @@ class Job {
       wait_for_machines,
       wait_for_work,
       give_up_work,
-      take_over,
-      begin,
+      begin,  // an attempt, or take over that of an earlier launcher
       try_again,
       exit
     };
@@ -131,7 +130,7 @@ class Job {
   void carry_out(const Decision& decision);
   void give_up(MachineId machine);
 
-  void begin_attempt(bool takes_over);
+  void begin_attempt();
   void consult_policy();
   void start_node(uint32_t node, bool later);
   void add_node(uint32_t node);

@@ -105,7 +105,7 @@ Job::Decision Job::after_attempt() const {
   const bool differs = flags.resumes_own_checkpoint && has_failure(result, ErrorCode::differs);
   const bool relies_on_others = is_open_to_machines() && options_.own_nodes == 0u;
   const bool has_other_machine = config_.survives() && (roster_.slots() > 0 || relies_on_others);
-  if (differs && !has_other_machine && again.machines.empty()) {
+  if (differs && !has_other_machine) {
     result.failures.back().text += fmt::format(
         "\n  the job stops at its checkpoint {}; pass --resume to continue from there, either as "
         "before or with the change",
@@ -155,14 +155,14 @@ Job::Decision Job::before_attempt() const {
   const bool is_new_run = !has_had_attempt_ && !flags_.resume && !has_predecessor_;
   const auto hosts = inputs_.hosts(is_new_run || options_.command.empty());
   if (hosts.are_connecting) return {};
-  Decision begin{.what = roster_.can_take_over() ? What::take_over : What::begin};
+  Decision begin{What::begin};
   if (!has_had_attempt_ && !hosts.unreachable.empty()) {
     begin.reasons.push_back(
         fmt::format("cannot start the nodes on {}: no answer in time, or see the messages above",
                     fmt::join(hosts.unreachable, ", ")));
     if (is_new_run) return exit_with(unavailable(begin.reasons[0]));
   }
-  if (begin.what == What::take_over) {
+  if (roster_.can_take_over()) {
     begin.reasons.emplace_back(
         "taking over the nodes of the previous launcher, so they lose no work");
     return roster_.is_settled() ? begin : Decision{};
