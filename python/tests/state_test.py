@@ -28,6 +28,7 @@ def differences(one, other):
     ({"a": 1, "b": {"c": 10**9}}, {"a": 1, "b": {"c": 10**9 + 1}}, 's["b"]["c"]'),
     ({"loss": math.inf}, {"loss": 2.0}, 's["loss"]'),
     ({"loss": 1.0}, {"loss": 1.1}, 's["loss"]'),
+    ({"loss": 2.0}, {"loss": 1.98}, 's["loss"]'),
     ({"a": 1}, {"a": 1, "b": 1}, "s"),
     ({"path": None}, {"path": "best"}, 's["path"]'),
     ({3: {"a", "b"}}, {3: {"a", "c"}}, "s[3]"),

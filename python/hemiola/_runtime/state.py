@@ -14,8 +14,10 @@ from . import encoding
 
 # These bound the time of fingerprints(). A dict or set with more keys counts only by its length.
 _MOST_PARTS, _MOST_ITEMS, _MOST_VALUES, _MOST_KEYS = 512, 128, 16, 4096
-# Floats may differ by as much as the nodes' models may drift, or by what cancellation leaves.
-_RELATIVE_TOLERANCE, _ABSOLUTE_TOLERANCE = 0.03, 1e-6
+# Arrays may differ by as much as the nodes' models may drift, and any float by what cancellation
+# leaves. A best loss may improve by less than that drift, so a number gets only the rounding of
+# bfloat16.
+_TOLERANCE_OF_ARRAYS, _TOLERANCE_OF_NUMBERS, _ABSOLUTE_TOLERANCE = 0.03, 0.005, 1e-6
 
 
 def of(value: Any, name: str = "") -> Any:
@@ -89,8 +91,10 @@ def fingerprints(name: str, state: Any) -> Iterator[tuple[str, int, list[float],
                 floats += [value.real, value.imag] if isinstance(value, complex) else [value]
             elif isinstance(value, int | float | str | bytes):
                 exact.append(value)
+        is_number = getattr(part, "ndim", 0) == 0
+        tolerance = _TOLERANCE_OF_NUMBERS if is_number else _TOLERANCE_OF_ARRAYS
         yield (path, hash_bytes(encode(exact, path)), floats,
-               _RELATIVE_TOLERANCE * math.hypot(*floats) + _ABSOLUTE_TOLERANCE)
+               tolerance * math.hypot(*floats) + _ABSOLUTE_TOLERANCE)
 
 
 def _leaves(state: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
