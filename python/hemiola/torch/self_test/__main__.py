@@ -108,9 +108,9 @@ def _compare_bits(report: _Report, nodes: int, names: list[str]) -> None:
             _on_nodes(nodes), kills=True, compress="quantise(8)")
 
 
-def _compare_weights(report: _Report, nodes: int) -> None:
-    def compare(title: str, reference: Result, **plan: Any) -> None:
-        result = report.run(title, _on_nodes(nodes), **plan)
+def _compare_weights(report: _Report, nodes: int, has_graphs: bool) -> None:
+    def compare(title: str, reference: Result, is_alone: bool = False, **plan: Any) -> None:
+        result = report.run(title, [] if is_alone else _on_nodes(nodes), **plan)
         if not (result and reference):
             return report.add(title, "FAILED", passes=False)
         distance = (math.dist(result["changes"], reference["changes"])
@@ -124,6 +124,11 @@ def _compare_weights(report: _Report, nodes: int) -> None:
     compare("the leader is killed", plain, kills=True)
     compare("bfloat16", plain, dtype="bfloat16")
     compare("torch.compile", plain, compiles=True)
+    if has_graphs:
+        graphs: dict[str, Any] = {"compiles": True, "compile_mode": "reduce-overhead"}
+        compare("CUDA graphs", plain, **graphs)
+        # The mean of a single replica is that replica.
+        compare("CUDA graphs in local steps, alone", plain, True, scheme="gossip", **graphs)
     if all(map(importlib.util.find_spec, ("transformers", "accelerate"))):
         alone = report.run("Trainer alone", [], program=_TRAINER_PROGRAM)
         compare("Trainer", alone, program=_TRAINER_PROGRAM)
@@ -171,7 +176,7 @@ def main() -> int:
     names = list(map(name_of, range(count)))
     report = _Report(options)
     _compare_bits(report, options.nodes, names)
-    _compare_weights(report, options.nodes)
+    _compare_weights(report, options.nodes, kind == "cuda" and options.backend == "inductor")
     _measure(report, options.nodes, kind)
     print(f"### Hemiola self-test: {'passed' if report.passes else 'FAILED'}\n",
           f"- Hemiola {version}, PyTorch {torch.__version__}, {platform.platform()}",

@@ -43,6 +43,8 @@ class Plan(NamedTuple):
     is_deterministic: bool = False
     kills: bool = False
     compiles: bool = False
+    compile_mode: str | None = None
+    scheme: str | None = None
     dtype: str = "float32"
     compress: str | None = None
     sum_on_device: bool = True
@@ -97,13 +99,14 @@ class _Stopwatch:
 def _hemiola_steps(plan: Plan, model: nn.Module, optimizer: torch.optim.Optimizer,
                    data: torch.Tensor, watch: _Stopwatch) -> Iterator[None]:
     run: Any
-    with join(model, optimizer, name="self-test", compress=plan.compress,
+    with join(model, optimizer, name="self-test", scheme=plan.scheme, compress=plan.compress,
               sum_on_device=plan.sum_on_device) as run:
         watch.measure_calls(run._stepper, "contribute", "add")
         watch.measure_calls(DeviceSum, "download", "download")
         watch.measure_calls(run._stepper, "commit", "upload")
-        forward: Callable[..., Any] = (torch.compile(model, backend=plan.backend) if plan.compiles
-                                       else model)
+        forward: Callable[..., Any] = (
+            torch.compile(model, backend=plan.backend, mode=plan.compile_mode) if plan.compiles
+            else model)
         for step in run.loader(data.flatten(0, 2), data.shape[1] * _EXAMPLES, _EXAMPLES,
                                shuffle=False):
             for words in step:
