@@ -46,7 +46,8 @@ def assert_one_on_each_device(results, expected):
 
 def run_cases(selection):
     assert Job("-m", "pytest", "--basetemp=cases", FOLDER / "runtime_cases.py", FOLDER / "cases.py",
-               "-k", selection, env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}).wait() == 0
+               "-k", selection, env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+                                     "FAKE_CUDA_BUS_GBPS": "25"}).wait() == 0
 
 
 def test_in_one_process():

@@ -7,6 +7,9 @@ allocators, streams, events, generators, copies and autograd threads are the rea
 the branches for CUDA in other libraries. runtime/streams.h says which missing waits it exposes. It
 cannot show a GPU's numerics or speed, Triton, cuDNN, NCCL or CUDA graphs.
 
+Kernels take no time, but work() does, and so do copies if `bus_gbps` is set. Waits, queries and the
+times of events follow that. Each process has the time of its GPUs to itself.
+
 A test starts processes with environment(). The other functions are for those processes.
 """
 
@@ -29,6 +32,7 @@ _SETTINGS = {
     "devices": 2,
     "mb": 24000,  # of memory on each GPU
     "values": 1,  # with 0 nothing is computed, and `launches` counts PyTorch's own kernels
+    "bus_gbps": 0,  # whole GB/s in each direction between the host and a GPU; 0 is unlimited
     "unlike": 0,  # with 1 each GPU has another name, and other last bits in `unlike_kernels`
     "unlike_kernels": "mm,addmm,bmm",
     "lost": "lost_gpus",  # the file of lose_device(), from the process's working directory
@@ -43,7 +47,13 @@ class Counters(ctypes.Structure):
     """What one process has done, and the faults that it may set for itself."""
 
     _fields_ = [
-        *_fields("launches", "waits"),
+        *_fields(
+            "launches",
+            "waits",  # calls that synchronize a device, a stream or an event
+            "waits_of_program",  # those of the main thread and of autograd's threads
+            # How often these threads have waited for all that was enqueued on a default stream,
+            # also in a copy or by freeing memory. It does not depend on how long the work takes.
+            "drains"),
         # The host memory that cudaHostAlloc and cudaHostRegister now hold.
         *_fields("pinned_bytes", "registered_bytes"),
         # The bytes that were copied. Registered memory counts as pinned.
@@ -56,7 +66,10 @@ class Counters(ctypes.Structure):
             "registration_error",  # cudaHostRegister fails with this, which is not sticky
             "download_delay_us",  # of a wait for a download on another than the default stream
             "download_error",  # such a wait makes this the sticky error
-            "skips_dma",  # large copies without pageable memory move nothing, and so take no time
+            # For benchmarks without values. Only pageable memory is really copied, no missing wait
+            # is exposed, and all numbers in a download of up to 16 KB are finite and positive.
+            "skips_dma",
+            "skipped_s",  # the GPUs' clock is this far ahead, so adding to it ends long work
         )]
 
 
@@ -129,6 +142,14 @@ def library():
 
 def counters():
     return Counters.in_dll(library(), "fake_cuda_counters")
+
+
+def work(seconds):
+    """Occupies the current stream like a kernel that takes this long, but counts no launch."""
+    import torch
+    stream = torch.cuda.current_stream()
+    library().fake_cuda_work(stream.device_index, ctypes.c_long(stream.cuda_stream),
+                             ctypes.c_long(round(seconds * 1e9)))
 
 
 def physical_device(index=0):

@@ -25,6 +25,7 @@ _IS_UNLIKE = os.environ["FAKE_CUDA_UNLIKE"] != "0"
 _UNLIKE = os.environ["FAKE_CUDA_UNLIKE_KERNELS"].split(",") if _IS_UNLIKE else []
 
 _runtime = fake_cuda.library()
+_runtime.fake_cuda_launch.argtypes = [ctypes.c_int, ctypes.c_long]
 _runtime.fake_cuda_write.argtypes = [ctypes.c_int, ctypes.c_long, ctypes.c_void_p, ctypes.c_size_t]
 _libraries = []  # a library's kernels end with it
 
@@ -46,8 +47,8 @@ def _on_host(tensor):
         alias, tensor.storage_offset(), tensor.shape, tensor.stride())
 
 
-def _launch():
-    if error := _runtime.fake_cuda_launch():
+def _launch(index):
+    if error := _runtime.fake_cuda_launch(index, torch._C._cuda_getCurrentRawStream(index)):
         raise torch.AcceleratorError(f"CUDA error: {torch.cuda.CudaError(error)}")
 
 
@@ -68,7 +69,7 @@ def _copy(target, source, non_blocking=False):
         return target.fill_(source)
     if target.device != source.device:  # PyTorch's own code calls cudaMemcpyAsync
         return torch.ops.aten.copy_.default.redispatch(_CPU_KEY, target, source, non_blocking)
-    _launch()
+    _launch(target.get_device())
     return _fill(target, _on_host(source))
 
 
@@ -159,7 +160,7 @@ class _Kernel:
         device = host_options.pop("device", None) or operands.devices.pop()
         if device.index is None:
             device = torch.device("cuda", torch.cuda.current_device())
-        _launch()
+        _launch(device.index)
         if self._waits(arguments):
             torch.cuda.current_stream(device).synchronize()
         # Python gets a wrapped number as a number, which may need another overload.

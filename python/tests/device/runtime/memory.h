@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdio>
 #include <iterator>
 #include <map>
 
@@ -18,12 +19,27 @@ struct Range {
   size_t size;
 };
 
+// Whether the process may read all of the range, and also write it if `needs_writing`.
+inline bool is_accessible(Range range, bool needs_writing) {
+  std::FILE* const maps = std::fopen("/proc/self/maps", "r");
+  void* covered = range.start;
+  void *first = nullptr, *end = nullptr;
+  char read = 0, write = 0;
+  while (std::fscanf(maps, "%p-%p %c%c%*[^\n]", &first, &end, &read, &write) == 4) {
+    const bool is_allowed = read == 'r' && (write == 'w' || !needs_writing);
+    if (is_allowed && first <= covered && covered < end) covered = end;
+  }
+  std::fclose(maps);
+  return covered >= range.end();
+}
+
 enum class Kind { kDevice, kManaged, kPinned, kRegistered };
 
 struct Allocation {
   Range range;
   Kind kind;
   int gpu;  // the physical number
+  bool is_read_only;
 };
 
 // Allocations do not overlap. An address outside of them is pageable host memory.

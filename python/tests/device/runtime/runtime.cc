@@ -12,17 +12,19 @@
 
 #include <memory>
 #include <mutex>
+#include <thread>
 
+#include "python/tests/device/runtime/bus.h"
 #include "python/tests/device/runtime/gpus.h"
 #include "python/tests/device/runtime/memory.h"
 #include "python/tests/device/runtime/streams.h"
 
 // Counters in ../fake_cuda.py has the same fields, and describes them.
 struct Counters {
-  long launches, waits, pinned_bytes, registered_bytes;
+  long launches, waits, waits_of_program, drains, pinned_bytes, registered_bytes;
   long down_pinned, down_pageable, up_pinned, up_pageable, between;
   long has_context[fake_cuda::kMostGpus], used[fake_cuda::kMostGpus], peak[fake_cuda::kMostGpus];
-  long error, hangs, registration_error, download_delay_us, download_error, skips_dma;
+  long error, hangs, registration_error, download_delay_us, download_error, skips_dma, skipped_s;
 };
 
 Counters fake_cuda_counters;
@@ -31,16 +33,22 @@ namespace fake_cuda {
 namespace {
 
 using Handle = long;  // of a stream or an event
-using Lock = std::lock_guard<std::mutex>;
+using Lock = std::unique_lock<std::mutex>;
+using namespace std::chrono_literals;
 
-constexpr Handle kLastDefaultStream = 2;  // cudaStreamPerThread
-constexpr size_t kSmallCopyBytes = 4096;  // these happen in spite of skips_dma
+constexpr Handle kLastDefaultStream = 2;      // cudaStreamPerThread
+constexpr size_t kStagedUploadBytes = 65536;  // a larger upload from pageable memory blocks
+// Under skips_dma, downloads up to this size yield this byte. It makes a small positive number in
+// every floating-point type, such as 0.046 in float32.
+constexpr size_t kSmallDownloadBytes = 16384;
+constexpr int kPlausibleByte = 0x3d;
 
 struct State {
   Allocations allocations;
   Streams streams;
   std::map<Handle, int> gpu_of_stream;
-  std::map<Handle, VectorClock> events;
+  std::map<Handle, Point> events;
+  BusLane uploads[kMostGpus], downloads[kMostGpus];
   Handle last_handle = kLastDefaultStream;
 };
 
@@ -54,6 +62,7 @@ State& state() {
 bool is_bad_fork = false;
 thread_local int current_device = 0;
 thread_local int last_error = cudaSuccess;
+thread_local Handle configured_stream = 0;  // of the kernel that is being launched
 
 // As in CUDA, every call fails in a process that was forked after a context was made.
 void after_fork_in_child() {
@@ -88,9 +97,41 @@ StreamId stream_id(Handle stream, int device = current_device) {
   return stream > kLastDefaultStream ? stream : -1 - gpu_of(device);
 }
 
+// ---- time ----
+
+Time now() { return std::chrono::steady_clock::now() + std::chrono::seconds(counters.skipped_s); }
+
+// When work that is enqueued now can start.
+Time next_start(StreamId stream) { return std::max(now(), state().streams.end_of(stream).time); }
+
+void enqueue_on_bus(StreamId stream, BusLane& lane, size_t bytes) {
+  static const long bytes_per_ns = setting("FAKE_CUDA_BUS_GBPS");
+  if (bytes_per_ns == 0) return;
+  const Time present = now();
+  const Time end = lane.reserve(present, next_start(stream), Duration(1 + bytes / bytes_per_ns));
+  state().streams.enqueue(stream, end);
+}
+
 // ---- waiting ----
 
-int finish(const VectorClock& point) {
+// The main thread waits for autograd's threads in backward().
+bool is_program_thread() {
+  char name[16] = {};
+  pthread_getname_np(pthread_self(), name, sizeof name);
+  return gettid() == getpid() || std::string_view(name).starts_with("pt_autograd");
+}
+
+// Other threads may call CUDA meanwhile, or let the clock skip.
+void block_until(const Point& point, Lock& lock) {
+  if (is_program_thread()) counters.drains += state().streams.drain(point);
+  lock.unlock();
+  while (now() < point.time) {
+    std::this_thread::sleep_for(std::min<Duration>(point.time - now(), 100ms));
+  }
+  lock.lock();
+}
+
+int finish(const Point& point) {
   if (counters.error) return sticky_error();
   state().streams.finish(point);
   if (state().streams.take_changed_upload()) {
@@ -101,19 +142,25 @@ int finish(const VectorClock& point) {
 }
 
 // The point after all work on the current device.
-VectorClock device_clock() {
-  return state().streams.end_of([](StreamId stream) {
+Point end_of_device() {
+  return state().streams.end_of_all([](StreamId stream) {
     return stream < 0 ? stream == stream_id(0)
                       : state().gpu_of_stream[stream] == gpu_of(current_device);
   });
 }
 
-// Other threads may call CUDA while this one is delayed.
+int query(const Point& point) {
+  return now() < point.time && !counters.error ? cudaErrorNotReady : finish(point);
+}
+
+// A wait that the caller has asked for, unlike one that a copy or a release implies.
 int wait_for(auto find_point) {
-  std::unique_lock lock(mutex);
+  Lock lock(mutex);
   ++counters.waits;
-  const VectorClock point = find_point();
+  counters.waits_of_program += is_program_thread();
+  const Point point = find_point();
   const bool has_side_download = state().streams.has_side_download(point);
+  block_until(point, lock);
   lock.unlock();
   while (counters.hangs) usleep(10'000);
   if (has_side_download && counters.download_delay_us) usleep(counters.download_delay_us);
@@ -134,8 +181,8 @@ void count_bytes(const Allocation& allocation, long sign) {
   }
 }
 
-int add_allocation(Range range, Kind kind) {
-  const Allocation allocation{range, kind, gpu_of(current_device)};
+int add_allocation(Range range, Kind kind, bool is_read_only = false) {
+  const Allocation allocation{range, kind, gpu_of(current_device), is_read_only};
   state().allocations.add(allocation);
   count_bytes(allocation, 1);
   return cudaSuccess;
@@ -157,13 +204,15 @@ int allocate(void** address, size_t size, Kind kind) {
 
 // As in CUDA, this waits for the devices.
 int release(void* address, bool is_registered) {
-  const Lock lock(mutex);
+  Lock lock(mutex);
+  const Point end = state().streams.end_of_all([](StreamId) { return true; });
+  block_until(end, lock);
   const Allocation* const found = state().allocations.containing(address);
   if (!found || found->range.start != address ||
       (found->kind == Kind::kRegistered) != is_registered) {
     return fail(is_registered ? cudaErrorHostMemoryNotRegistered : cudaErrorInvalidValue);
   }
-  if (const int error = finish(state().streams.end_of([](StreamId) { return true; }))) return error;
+  if (const int error = finish(end)) return error;
   count_bytes(*found, -1);
   if (!is_registered) munmap(address, found->range.size);
   state().allocations.remove(address);
@@ -185,7 +234,7 @@ void count_copy(const Allocation* to, const Allocation* from, long size) {
 }
 
 int copy(Range target, Range source, Handle handle) {
-  const Lock lock(mutex);
+  Lock lock(mutex);
   if (counters.error || target.size == 0) return sticky_error();
   const Allocation* const to = state().allocations.containing(target.start);
   const Allocation* const from = state().allocations.containing(source.start);
@@ -193,27 +242,45 @@ int copy(Range target, Range source, Handle handle) {
   if ((to && target.end() > to->range.end()) || (from && source.end() > from->range.end())) {
     return fail(cudaErrorInvalidValue);
   }
+  const bool is_download = is_on_device(from) && !is_on_device(to);
+  const bool is_upload = is_on_device(to) && !is_on_device(from);
+  const bool is_pageable = !to || !from;
+  if (is_download && to && to->is_read_only) return fail(cudaErrorInvalidValue);
   count_copy(to, from, static_cast<long>(target.size));
-  if (counters.skips_dma && to && from && target.size >= kSmallCopyBytes) return cudaSuccess;
 
   Streams& streams = state().streams;
   const StreamId stream = stream_id(handle);
-  if (is_on_device(from) && !is_on_device(to)) {
+  if (is_download) enqueue_on_bus(stream, state().downloads[from->gpu], target.size);
+  if (is_upload) enqueue_on_bus(stream, state().uploads[to->gpu], target.size);
+  if (counters.skips_dma) {
+    streams.enqueue(stream);
+    if (is_download && target.size <= kSmallDownloadBytes) {
+      std::memset(target.start, kPlausibleByte, target.size);
+    } else if (is_pageable) {
+      std::memmove(target.start, source.start, target.size);
+    }
+  } else if (is_download) {
     streams.download(stream, target, source.start);
-    return to ? cudaSuccess : finish(streams.clock(stream));  // pageable memory makes it block
-  }
-  if (is_on_device(to) && from && !is_on_device(from)) {
-    streams.upload(stream, source, target.start);
   } else {
-    std::memmove(target.start, source.start, target.size);
+    if (is_upload && !is_pageable) {
+      streams.upload(stream, source, target.start);
+    } else {
+      std::memmove(target.start, source.start, target.size);
+    }
+    if (is_on_device(to)) streams.write(stream, target);
   }
-  if (is_on_device(to)) streams.write(stream, target);
-  return cudaSuccess;
+
+  const bool blocks = is_download || (is_upload && target.size > kStagedUploadBytes);
+  if (!is_pageable || !blocks) return cudaSuccess;
+  const Point end = streams.end_of(stream);
+  block_until(end, lock);
+  return is_download ? finish(end) : cudaSuccess;  // an upload may return before it has ended
 }
 
-int launch() {
+int launch(Handle stream, int device = current_device) {
   const Lock lock(mutex);
   ++counters.launches;
+  state().streams.enqueue(stream_id(stream, device));
   return sticky_error();
 }
 
@@ -280,7 +347,7 @@ int cudaGetDeviceProperties(cudaDeviceProp* properties, int device) {
 int cudaDeviceGetAttribute(int* value) { return answer(value, 1024); }
 int cudaDeviceCanAccessPeer(int* can) { return answer(can, 0); }
 int cudaDriverGetVersion(int* version) { return answer(version, 13020); }
-int cudaDeviceSynchronize() { return wait_for(device_clock); }
+int cudaDeviceSynchronize() { return wait_for(end_of_device); }
 
 // ---- memory ----
 
@@ -294,16 +361,18 @@ int cudaFree(void* address) { return address ? release(address, false) : sticky_
 int cudaFreeHost(void* address) { return cudaFree(address); }
 int cudaMemPrefetchAsync() { return sticky_error(); }
 
-int cudaHostRegister(void* address, size_t size) {
+int cudaHostRegister(void* address, size_t size, unsigned flags) {
   const Lock lock(mutex);
   if (const int error = make_context()) return error;
-  if (!address || size == 0) return fail(cudaErrorInvalidValue);
+  const bool is_read_only = flags & cudaHostRegisterReadOnly;
+  if (size == 0 || !is_accessible({address, size}, !is_read_only))
+    return fail(cudaErrorInvalidValue);
   if (const Allocation* const other = state().allocations.overlapping({address, size})) {
     return fail(other->kind == Kind::kRegistered ? cudaErrorHostMemoryAlreadyRegistered
                                                  : cudaErrorInvalidValue);
   }
   if (counters.registration_error) return fail(counters.registration_error);
-  return add_allocation({address, size}, Kind::kRegistered);
+  return add_allocation({address, size}, Kind::kRegistered, is_read_only);
 }
 int cudaHostUnregister(void* address) { return release(address, true); }
 
@@ -335,12 +404,12 @@ int cudaMemcpyPeerAsync(void* to, int, const void* from, int, size_t size, Handl
 }
 int cudaMemcpy(void* to, const void* from, size_t size) {
   if (const int error = copy({to, size}, {from, size}, 0)) return error;
-  return wait_for([] { return state().streams.clock(stream_id(0)); });
+  return wait_for([] { return state().streams.end_of(stream_id(0)); });
 }
 int cudaMemsetAsync(void* to, int value, size_t size, Handle stream) {
-  if (const int error = launch()) return error;
+  if (const int error = launch(stream); error || counters.skips_dma) return error;
   const Lock lock(mutex);
-  if (!counters.skips_dma) std::memset(to, value, size);
+  std::memset(to, value, size);
   state().streams.write(stream_id(stream), {to, size});
   return cudaSuccess;
 }
@@ -363,12 +432,11 @@ int cudaStreamWaitEvent(Handle stream, Handle event) {
   return sticky_error();
 }
 int cudaStreamSynchronize(Handle stream) {
-  return wait_for([&] { return state().streams.clock(stream_id(stream)); });
+  return wait_for([&] { return state().streams.end_of(stream_id(stream)); });
 }
-// Work has always just finished when somebody asks, so that polling ends.
 int cudaStreamQuery(Handle stream) {
   const Lock lock(mutex);
-  return finish(state().streams.clock(stream_id(stream)));
+  return query(state().streams.end_of(stream_id(stream)));
 }
 
 int cudaEventCreateWithFlags(Handle* event) {
@@ -383,7 +451,8 @@ int cudaEventDestroy(Handle event) {
 }
 int cudaEventRecord(Handle event, Handle stream) {
   const Lock lock(mutex);
-  state().events[event] = state().streams.clock(stream_id(stream));
+  Point& point = state().events[event] = state().streams.end_of(stream_id(stream));
+  point.time = next_start(stream_id(stream));
   return sticky_error();
 }
 int cudaEventRecordWithFlags(Handle event, Handle stream) { return cudaEventRecord(event, stream); }
@@ -392,7 +461,14 @@ int cudaEventSynchronize(Handle event) {
 }
 int cudaEventQuery(Handle event) {
   const Lock lock(mutex);
-  return finish(state().events[event]);
+  return query(state().events[event]);
+}
+int cudaEventElapsedTime(float* ms, Handle first, Handle second) {
+  const Lock lock(mutex);
+  const Time from = state().events[first].time, until = state().events[second].time;
+  if (now() < std::max(from, until)) return cudaErrorNotReady;
+  *ms = std::chrono::duration<float, std::milli>(until - from).count();
+  return sticky_error();
 }
 
 // No stream ever captures a graph.
@@ -413,11 +489,17 @@ void __cudaRegisterFunction() {}
 void __cudaRegisterVar() {}
 
 int __cudaGetKernel(const void** kernel, const void* function) { return answer(kernel, function); }
-int __cudaPushCallConfiguration() { return cudaSuccess; }
-int __cudaPopCallConfiguration() { return cudaSuccess; }
-int __cudaLaunchKernel() { return launch(); }
-int cudaLaunchKernel() { return launch(); }
-int cudaLaunchKernelExC() { return launch(); }
+int __cudaPushCallConfiguration(dim3, dim3, size_t, Handle stream) {
+  return answer(&configured_stream, stream);
+}
+int __cudaPopCallConfiguration(dim3*, dim3*, size_t*, Handle* stream) {
+  return answer(stream, configured_stream);
+}
+int __cudaLaunchKernel(void*, dim3, dim3, void**, size_t, Handle stream) { return launch(stream); }
+int cudaLaunchKernel(void*, dim3, dim3, void**, size_t, Handle stream) { return launch(stream); }
+int cudaLaunchKernelExC(const cudaLaunchConfig_t* config) {
+  return launch(reinterpret_cast<Handle>(config->stream));
+}
 int cudaFuncSetAttribute() { return cudaSuccess; }
 int cudaFuncGetAttributes(cudaFuncAttributes* attributes) {
   *attributes = {};
@@ -463,9 +545,14 @@ int cudaGetDriverEntryPointByVersion(const char* name, void** function, unsigned
 int fake_cuda_physical_device(int device) { return gpu_of(device); }
 
 // Like PyTorch's kernels, ours report the last error, even if another call has left it.
-int fake_cuda_launch() {
-  launch();
+int fake_cuda_launch(int device, Handle stream) {
+  launch(stream, device);
   return cudaGetLastError();
+}
+void fake_cuda_work(int device, Handle handle, long nanoseconds) {
+  const Lock lock(mutex);
+  const StreamId stream = stream_id(handle, device);
+  state().streams.enqueue(stream, next_start(stream) + Duration(nanoseconds));
 }
 void fake_cuda_write(int device, Handle stream, void* address, size_t size) {
   const Lock lock(mutex);

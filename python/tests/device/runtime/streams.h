@@ -5,7 +5,7 @@
 // 2. It stays garbage if the download's stream has not waited for the last write to the source.
 // 3. The source of an upload must not change until the host has waited for it.
 //
-// It does not notice races between two kernels.
+// It does not notice races between two kernels. It also knows when each stream's work would end.
 #pragma once
 
 #include <algorithm>
@@ -16,33 +16,61 @@
 #include <string_view>
 #include <utility>
 
+#include "python/tests/device/runtime/bus.h"
 #include "python/tests/device/runtime/memory.h"
 
 namespace fake_cuda {
 
 using StreamId = long;  // negative for the default stream of a GPU
 
-// For each stream, the number of the last operation that precedes some point (Mattern, 1989).
-using VectorClock = std::map<StreamId, long>;
+// A place in the order of all work.
+struct Point {
+  long last_of(StreamId stream) const {
+    const auto known = last.find(stream);
+    return known == last.end() ? 0 : known->second;
+  }
 
-inline void advance(VectorClock& clock, const VectorClock& to) {
-  for (const auto& [stream, number] : to) clock[stream] = std::max(clock[stream], number);
-}
+  void advance(const Point& to) {
+    for (const auto& [stream, number] : to.last) last[stream] = std::max(last[stream], number);
+    time = std::max(time, to.time);
+  }
+
+  // For each stream, the number of its last operation before this point (Mattern, 1989).
+  std::map<StreamId, long> last;
+  Time time;  // when all of those have ended
+};
 
 class Streams {
  public:
-  const VectorClock& clock(StreamId stream) { return clocks_[stream]; }
+  const Point& end_of(StreamId stream) { return ends_[stream]; }
 
   // The point after all work on the streams that `is_included` accepts.
-  VectorClock end_of(auto is_included) const {
-    VectorClock point;
-    for (const auto& [stream, clock] : clocks_) {
-      if (is_included(stream)) advance(point, clock);
+  Point end_of_all(auto is_included) const {
+    Point point;
+    for (const auto& [stream, end] : ends_) {
+      if (is_included(stream)) point.advance(end);
     }
     return point;
   }
 
-  void follow(StreamId stream, const VectorClock& earlier) { advance(clocks_[stream], earlier); }
+  void follow(StreamId stream, const Point& earlier) { ends_[stream].advance(earlier); }
+
+  // Adds an operation that does not end before `time`, and returns its number.
+  long enqueue(StreamId stream, Time time = {}) {
+    Point& end = ends_[stream];
+    end.time = std::max(end.time, time);
+    return ++end.last[stream];
+  }
+
+  // How many default streams a wait for `point` leaves empty. Each operation counts only once.
+  long drain(const Point& point) {
+    long count = 0;
+    for (const auto& [stream, number] : point.last) {
+      const bool is_emptied = stream < 0 && number == end_of(stream).last_of(stream);
+      if (is_emptied && std::exchange(drained_[stream], number) != number) ++count;
+    }
+    return count;
+  }
 
   void write(StreamId stream, Range target) {
     writes_.insert_or_assign({target.start, target.size}, begin(stream, target));
@@ -52,7 +80,7 @@ class Streams {
     finish_earlier_transfers(stream, host);
     std::string values(source, host.size);
     for (const auto& [_, write] : writes_) {
-      if (write.range.overlaps({source, host.size}) && !write.precedes(clock(stream))) {
+      if (write.range.overlaps({source, host.size}) && !write.precedes(end_of(stream))) {
         values.assign(host.size, kGarbage);
       }
     }
@@ -67,12 +95,12 @@ class Streams {
   }
 
   // The host has waited for everything that precedes `point`.
-  void finish(const VectorClock& point) {
+  void finish(const Point& point) {
     finish_transfers([&](const Transfer& transfer) { return transfer.precedes(point); });
     std::erase_if(writes_, [&](const auto& entry) { return entry.second.precedes(point); });
   }
 
-  bool has_side_download(const VectorClock& point) const {
+  bool has_side_download(const Point& point) const {
     for (const Transfer& transfer : transfers_) {
       if (transfer.is_download && transfer.stream > 0 && transfer.precedes(point)) return true;
     }
@@ -86,10 +114,7 @@ class Streams {
   static constexpr char kGarbage = 0x7f;
 
   struct Operation {
-    bool precedes(const VectorClock& point) const {
-      const auto known = point.find(stream);
-      return known != point.end() && number <= known->second;
-    }
+    bool precedes(const Point& point) const { return number <= point.last_of(stream); }
 
     StreamId stream;
     long number;
@@ -102,14 +127,12 @@ class Streams {
     std::string values;
   };
 
-  Operation begin(StreamId stream, Range range) {
-    return {stream, ++clocks_[stream][stream], range};
-  }
+  Operation begin(StreamId stream, Range range) { return {stream, enqueue(stream), range}; }
 
   // A stream may use the same host memory twice without a wait in between.
   void finish_earlier_transfers(StreamId stream, Range host) {
     finish_transfers([&](const Transfer& transfer) {
-      return transfer.range.overlaps(host) && transfer.precedes(clock(stream));
+      return transfer.range.overlaps(host) && transfer.precedes(end_of(stream));
     });
   }
 
@@ -126,7 +149,8 @@ class Streams {
     });
   }
 
-  std::map<StreamId, VectorClock> clocks_;
+  std::map<StreamId, Point> ends_;
+  std::map<StreamId, long> drained_;  // the operation that drain() has counted last
   // These two have only the operations for which the host has not waited.
   std::map<std::pair<char*, size_t>, Operation> writes_;
   std::list<Transfer> transfers_;
