@@ -91,6 +91,12 @@ def test_a_micro_batch_is_added_in_few_launches():
     assert 0 < max(launches) <= 30
 
 
+def test_more_buffers_take_no_more_launches_and_none_takes_a_wait():
+    [[few, many]] = results_of("costs_of_buffers", 6, 24, env={"FAKE_CUDA_VALUES": "0"})
+    assert few == many
+    assert all(launches > 0 and waits == 0 for launches, waits in many)
+
+
 @pytest.mark.parametrize("compress", ["none", "quantise(8)"])
 def test_a_killed_leader_a_join_a_failed_device_and_a_resume_leave_the_bits_of_a_solo_run(compress):
     [alone] = results_of("with_faults", "none", compress)

@@ -10,11 +10,12 @@ After each micro-batch the buffers are restored, and their changes are summed li
 Quantised weights in buffers, as in GPTQ and AWQ, count as frozen parameters instead.
 """
 
+import functools
 import math
+import operator
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import torch
 from torch.nn.modules.batchnorm import _NormBase
@@ -23,46 +24,218 @@ from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from ._devices.hashes import hash_each
-from ._devices.transfers import copy_all, largest_magnitudes, numbers, upload
-from ._sums import Results
+from ._devices.transfers import download_later, is_asynchronous, upload
 
 _FEWEST_WEIGHT_BYTES = 1 << 16
+# The most values in a group of several buffers. On a device this bounds the temporary memory. On
+# the CPU it keeps large constant buffers apart from those that change.
+_GROUP_ON_DEVICE, _GROUP_ON_CPU = 1 << 22, 1 << 15
+_TYPES_SUBTRACTED = (torch.float32, torch.float64, torch.int32, torch.int64)  # others as float32
+_TYPES_OF_FOREACH = (*_TYPES_SUBTRACTED, torch.float16, torch.bfloat16, torch.int16, torch.int8,
+                     torch.uint8, torch.bool)
+
+_form_of = operator.attrgetter("shape", "dtype", "device")
+_flatten = torch._C._nn.flatten_dense_tensors  # of a single contiguous tensor, it is a view
 
 
-@dataclass
-class _Buffer:
+class _Buffer(NamedTuple):
     name: str
-    module: torch.nn.Module
+    module: Any
     attribute: str
-    before: torch.Tensor  # its value at the start of the step
+    shape: torch.Size  # at join()
 
     @property
     def tensor(self) -> torch.Tensor:
         # Looked up each time, because a module may assign a new tensor to the attribute.
         return self.module._buffers[self.attribute]
 
-    def is_counter(self) -> bool:
-        return self.before.numel() == 1 and self.before.dtype in (torch.int32, torch.int64)
+    def require_shape(self) -> None:
+        if self.tensor is None or self.tensor.shape != self.shape:
+            raise Error(f"the buffer '{self.name}' has changed its shape since join(); if it is a "
+                        "cache, register it with persistent=False")
 
-    def change(self) -> torch.Tensor | None:
-        """Returns None if it can tell without a wait that there is none."""
-        now, before = self.tensor.detach(), self.before
-        if now.is_cpu and torch.equal(now, before):
-            return None
-        if before.dtype not in (torch.float32, torch.float64, torch.int32, torch.int64):
+
+def _is_expanded(tensor: torch.Tensor) -> bool:
+    return any(size > 1 and stride == 0 for size, stride in zip(tensor.shape, tensor.stride()))
+
+
+def _add(tensor: torch.Tensor, change: torch.Tensor) -> None:
+    if tensor.is_floating_point():
+        tensor.add_(change)
+    else:
+        tensor.copy_(tensor.long() + change.round().long())
+
+
+class _Group:
+    """Buffers of one device and type, which are treated as one vector. Their changes are averaged.
+
+    The methods run in inference mode, because the model may have inference tensors.
+    """
+
+    def __init__(self, buffers: Mapping[int, _Buffer]) -> None:
+        self.numbers, self.buffers = list(buffers), list(buffers.values())
+        self._places = [(buffer.module, buffer.attribute) for buffer in self.buffers]
+        self._sizes = [buffer.shape.numel() for buffer in self.buffers]
+        _, dtype, self.device = _form_of(self.buffers[0].tensor)
+        self._forms = [(buffer.shape, dtype, self.device) for buffer in self.buffers]
+        # The values at the start of the step.
+        self._before = torch.empty(sum(self._sizes), dtype=dtype, device=self.device)
+        self.views_before = [view.view(buffer.shape) for view, buffer
+                             in zip(self._before.split(self._sizes), self.buffers)]
+        self._sum_before: Callable[[], torch.Tensor] | None = None
+        self._tensors: list[torch.Tensor] = []
+        self._is_regular = False  # whether one kernel can copy all tensors
+
+    def look_up(self) -> bool:
+        """Must precede each other method. Returns whether the buffers are still on the device."""
+        self._tensors = tensors = [module._buffers[name] for module, name in self._places]
+        if self._forms == [tensor is None or _form_of(tensor) for tensor in tensors]:
+            self._is_regular = (self._before.dtype in _TYPES_OF_FOREACH
+                                and all(map(torch.Tensor.is_contiguous, tensors)))
+            return True
+        for buffer in self.buffers:
+            buffer.require_shape()
+        self._is_regular = False
+        return all(tensor.device == self.device for tensor in tensors)
+
+    def remember(self) -> None:
+        self._copy(self.views_before, self._tensors)
+        self._sum_before = None
+
+    def restore(self) -> None:
+        self._restore(self._may_have_changed())
+
+    def take(self, micro_batch: int, micro_batches: int) -> dict[int, torch.Tensor]:
+        """Returns the scaled changes by the numbers of their buffers."""
+        if not (changed := self._may_have_changed()):
+            return {}
+        now, before, (change, views) = _flatten(self._tensors), self._before, self._changes
+        if before.dtype not in _TYPES_SUBTRACTED:
             now, before = now.float(), before.float()
-        if not now.is_floating_point():
-            return (now - before).float()
-        return (now - before).masked_fill_(now == before, 0)  # a mask has infinities
+        torch.sub(now, before, out=change)
+        if before.is_floating_point():
+            sum_before = self._download_sum_before()
+            if not (before.is_cpu and math.isfinite(sum_before())):
+                # A mask keeps its infinities. A value that becomes finite is left with a change
+                # that is not, which all nodes thus find in the result.
+                change.masked_fill_(~(now.abs().fmin(before.abs()) < math.inf), 0)
+        self._scale(change, micro_batch, micro_batches)
+        self._restore(changed)
+        return {self.numbers[at]: views[at] for at in changed}
 
-    def skip_what_was_not_finite(self, change: torch.Tensor) -> None:
-        # No change can be added to a value that is not finite, and one NaN among the changes would
-        # spoil the engine's sum for the whole buffer.
-        was_not_finite = ~self.before.isfinite()
-        if (was_not_finite & self.tensor.isfinite()).any():
-            raise Error(f"the buffer '{self.name}' has changed a value that was infinite or NaN, "
-                        "but the nodes add up their changes; give it finite initial values")
-        change.masked_fill_(was_not_finite, 0)
+    def apply(self, results: Sequence[torch.Tensor | None]) -> None:
+        totals = {at: total for at, number in enumerate(self.numbers)
+                  if (total := results[number]) is not None}
+        if not totals:
+            return
+        if self._before.is_floating_point() and not math.isfinite(self._download_sum_before()()):
+            self._refuse_changes_to_non_finite(totals)
+        tensors = [self._tensors[at] for at in totals]
+        is_scattered = len({total.device for total in totals.values()}) > 1
+        if len(tensors) == 1 or is_scattered or not self._is_regular:
+            for tensor, total in zip(tensors, totals.values()):
+                _add(tensor, upload(total, self.device).view(tensor.shape))
+            return
+        if len(tensors) == len(self._tensors):  # this spares the views
+            self.remember()
+            flat, views = self._before, self.views_before
+        else:
+            flat = _flatten(tensors)
+            views = torch._C._nn.unflatten_dense_tensors(flat, tensors)
+        _add(flat, upload(torch.cat(list(totals.values())), self.device))
+        self._copy(tensors, views)
+
+    def _scale(self, change: torch.Tensor, micro_batch: int, micro_batches: int) -> None:
+        change.mul_(1 / micro_batches)
+
+    @functools.cached_property
+    @torch.inference_mode(False)
+    def _changes(self) -> tuple[torch.Tensor, Sequence[torch.Tensor]]:
+        flat = torch.empty_like(self._before, dtype=torch.float32)
+        return flat, flat.split(self._sizes)
+
+    def _may_have_changed(self) -> Sequence[int]:
+        if not self._before.is_cpu:  # only a wait could tell
+            return range(len(self._tensors))
+        return [at for at, is_equal in enumerate(map(torch.equal, self._tensors, self.views_before))
+                if not is_equal]
+
+    def _restore(self, changed: Sequence[int]) -> None:
+        if not self._is_regular:  # an expanded tensor cannot be written, by the model either
+            changed = [at for at in changed if not _is_expanded(self._tensors[at])]
+        self._copy([self._tensors[at] for at in changed], [self.views_before[at] for at in changed])
+
+    def _copy(self, targets: list[torch.Tensor], sources: list[torch.Tensor]) -> None:
+        if self._is_regular and targets:
+            torch._foreach_copy_(targets, sources)
+        else:
+            for target, source in zip(targets, sources):
+                target.copy_(source)
+
+    def _download_sum_before(self) -> Callable[[], torch.Tensor]:
+        """It shows whether all values were finite. take() asks for it early, for apply()."""
+        self._sum_before = self._sum_before or download_later(self._before.float().sum())
+        return self._sum_before
+
+    def _refuse_changes_to_non_finite(self, totals: Mapping[int, torch.Tensor]) -> None:
+        before = _flatten([self.views_before[at] for at in totals])
+        total = torch.cat([total.to(self.device) for total in totals.values()])
+        is_kept = (before if before.element_size() > 1 else before.float()).isfinite()
+        is_kept |= total.isfinite()
+        if is_kept.all():
+            return
+        name = next(self.buffers[at].name for at, part
+                    in zip(totals, is_kept.split([self._sizes[at] for at in totals]))
+                    if not part.all())
+        raise Error(f"the buffer '{name}' has changed a value that was infinite or NaN, but the "
+                    "nodes add up their changes; give it finite initial values")
+
+
+class _Counters(_Group):
+    def _scale(self, change: torch.Tensor, micro_batch: int, micro_batches: int) -> None:
+        pass
+
+
+class _Statistics(_Group):
+    """The running statistics of norm layers. It must be taken before their counters are."""
+
+    def __init__(self, buffers: Mapping[int, _Buffer], counts_before: Mapping[Any, torch.Tensor],
+                 instance_norm_calls: Mapping[Any, int]) -> None:
+        super().__init__(buffers)
+        self._counts_before = counts_before
+        self._instance_norm_calls = instance_norm_calls
+        layers: dict[Any, int] = {}
+        positions = [layers.setdefault(buffer.module, len(layers)) for buffer in self.buffers]
+        self._layers = list(layers)
+        self._layer_of_value = upload(torch.tensor(positions, device="cpu").repeat_interleave(
+            torch.tensor(self._sizes, device="cpu")), self.device)
+
+    def _scale(self, change: torch.Tensor, micro_batch: int, micro_batches: int) -> None:
+        counts = _flatten([self._counts_before[layer] for layer in self._layers]
+                          + [layer._buffers["num_batches_tracked"] for layer in self._layers])
+        least_calls = [self._instance_norm_calls.get(layer) or 1 for layer in self._layers]
+        # Without a momentum, a layer keeps the plain mean of all calls.
+        decays = [math.nan if layer.momentum is None else 1 - layer.momentum
+                  for layer in self._layers]
+        later = micro_batches - 1 - micro_batch
+
+        def factor(earlier: Any, calls: Any, decay: Any, where: Callable[..., Any]) -> Any:
+            return where(decay != decay, (earlier + calls) / (earlier + calls * micro_batches),
+                         decay ** (calls * later))
+
+        if is_asynchronous(counts.device):  # then it also has float64
+            earlier, now = counts.double().view(2, -1)
+            least, decay = upload(torch.tensor([least_calls, decays], dtype=torch.float64,
+                                               device="cpu"), counts.device)
+            factors = factor(earlier, (now - earlier).maximum(least), decay, torch.where).float()
+        else:
+            factors = torch.tensor([
+                factor(earlier, max(now - earlier, least), decay,
+                       lambda is_mean, mean, decayed: mean if is_mean else decayed)
+                for earlier, now, least, decay
+                in zip(*counts.view(2, -1).tolist(), least_calls, decays)
+            ], dtype=torch.float32, device="cpu")
+        change.mul_(upload(factors, self.device).index_select(0, self._layer_of_value))
 
 
 def buffer_places(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module, str]]:
@@ -93,21 +266,25 @@ def weight_places(model: torch.nn.Module) -> list[tuple[str, torch.nn.Module, st
 
 
 class Buffers:
+    """The kernels for those on an accelerator do not grow with their number."""
+
     def __init__(self, model: torch.nn.Module) -> None:
-        self._buffers = [_Buffer(name, module, attribute,
-                                 getattr(module, attribute).detach().clone())
+        self._buffers = [_Buffer(name, module, attribute, getattr(module, attribute).shape)
                          for name, module, attribute in buffer_places(model)
                          if not is_quantised_weight(getattr(module, attribute))]
         # Sparse, empty and complex buffers cannot be summed, so they must stay constant.
-        self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
-                        and buffer.before.numel() and not buffer.before.is_complex()]
+        self._summed = [buffer for buffer in self._buffers if buffer.tensor.layout is torch.strided
+                        and buffer.shape.numel() and not buffer.tensor.is_complex()]
         self._counter_of = {buffer.module: buffer for buffer in self._summed
                             if isinstance(buffer.module, _NormBase)
                             and buffer.attribute == "num_batches_tracked"}
         # Unlike BatchNorm, InstanceNorm does not count its calls. These are of one micro-batch.
-        self._instance_norm_calls: Counter[torch.nn.Module] = Counter()
+        self._instance_norm_calls = Counter({module: 0 for module in self._counter_of
+                                             if isinstance(module, _InstanceNorm)})
         # As (name, size, averaged): the changes are added up, not averaged.
-        self.declarations = [(buffer.name, buffer.before.numel(), False) for buffer in self._summed]
+        self.declarations = [(buffer.name, buffer.shape.numel(), False) for buffer in self._summed]
+        self._groups = self._make_groups()
+        self.remember()
 
     def by_name(self) -> dict[str, torch.Tensor]:
         """Returns the buffers as they are now. After training, a script may have removed some."""
@@ -119,81 +296,82 @@ class Buffers:
         def count(module: torch.nn.Module, _: object) -> None:
             self._instance_norm_calls[module] += module.training
 
-        self._instance_norm_calls.clear()
-        return [module.register_forward_pre_hook(count) for module in self._counter_of
-                if isinstance(module, _InstanceNorm)]
+        self._forget_calls()
+        return [module.register_forward_pre_hook(count) for module in self._instance_norm_calls]
 
     def remember(self) -> None:
         """Saves the current values, from which each micro-batch of the step starts."""
-        for buffer in self._summed:
-            self._check_shape(buffer)
-            if buffer.before.device != buffer.tensor.device:
-                buffer.before = torch.empty_like(buffer.tensor)
-            buffer.before.copy_(buffer.tensor.detach())
+        if not self._look_up():
+            self._groups = self._make_groups()
+            self._look_up()
+        with torch.inference_mode():
+            for group in self._groups:
+                group.remember()
 
     def restore(self) -> None:
         """Returns to the values of remember()."""
-        for buffer in self._summed:
-            self._check_shape(buffer)
-            if not torch.equal(buffer.tensor, buffer.before):
-                buffer.tensor.detach().copy_(buffer.before)
+        self._look_up()
+        with torch.inference_mode():
+            for group in self._groups:
+                group.restore()
 
-    def take(self, micro_batch: int, micro_batches: int,
-             values: Sequence[Any]) -> tuple[list[torch.Tensor | None], list[float]]:
-        """Returns a micro-batch's scaled changes, and restores the buffers.
+    def take(self, micro_batch: int, micro_batches: int) -> list[torch.Tensor | None]:
+        """Returns a micro-batch's scaled changes, and restores the buffers, without a wait.
 
-        It also returns numbers(values), which thus share its one wait for the device.
+        The changes are vectors of float32, which the next call overwrites. An unchanged buffer has
+        None on the CPU, and zeros on an accelerator.
         """
-        for buffer in self._summed:
-            self._check_shape(buffer)
-        changes = [buffer.change() for buffer in self._summed]
-        counters = [tensor.reshape(()) for counter in self._counter_of.values()
-                    for tensor in (counter.before, counter.tensor)]
-        fetched = iter(numbers([*counters, *largest_magnitudes(changes), *values]))
-        calls = {module: (next(fetched), next(fetched)) for module in self._counter_of}
-        changed = []
-        for number, (buffer, change, largest) in enumerate(zip(self._summed, changes, fetched)):
-            if change is None or largest == 0:
-                changes[number] = None
-                continue
-            if not math.isfinite(largest):
-                buffer.skip_what_was_not_finite(change)
-            factor = self._factor(buffer, calls.get(buffer.module), micro_batch, micro_batches)
-            changes[number] = change.float().mul_(factor)
-            changed.append(buffer)
-        copy_all([buffer.tensor.detach() for buffer in changed],
-                 [buffer.before for buffer in changed])
-        self._instance_norm_calls.clear()
-        return changes, list(fetched)
+        if not self._groups:
+            return []
+        self._look_up()
+        changes: dict[int, torch.Tensor] = {}
+        with torch.inference_mode():
+            for group in self._groups:
+                changes |= group.take(micro_batch, micro_batches)
+        self._forget_calls()
+        return list(map(changes.get, range(len(self._summed))))
 
-    def apply(self, result: Results) -> None:
+    def apply(self, results: Sequence[torch.Tensor | None]) -> None:
+        """Adds the step's sums of changes, which are vectors on any device, or None for none.
+
+        It waits for the device only if a buffer changes in a group with infinite or NaN values.
+        """
+        self._look_up()
+        with torch.inference_mode():
+            for group in self._groups:
+                group.apply(results)
+
+    def _look_up(self) -> bool:
+        return all([group.look_up() for group in self._groups])
+
+    def _forget_calls(self) -> None:
+        for module in self._instance_norm_calls:
+            self._instance_norm_calls[module] = 0
+
+    @torch.inference_mode(False)
+    def _make_groups(self) -> list[_Group]:
+        members: list[tuple[type[_Group], dict[int, _Buffer]]] = []
+        unfilled: dict[object, tuple[dict[int, _Buffer], int]] = {}  # with the room that is left
         for number, buffer in enumerate(self._summed):
-            if (total := result(number)) is None:
-                continue
-            tensor = buffer.tensor.detach()
-            change = upload(total, tensor.device).view(tensor.shape)
-            if tensor.is_floating_point():
-                tensor.add_(change)
-            else:
-                tensor.copy_(tensor.long() + change.round().long())
-
-    def _factor(self, buffer: _Buffer, counted_calls: tuple[int, int] | None, micro_batch: int,
-                micro_batches: int) -> float:
-        if buffer.is_counter():
-            return 1
-        if not counted_calls:
-            return 1 / micro_batches
-        earlier_calls, all_calls = counted_calls
-        calls = max(all_calls - earlier_calls, self._instance_norm_calls[buffer.module], 1)
-        if buffer.module.momentum is None:  # the plain mean of all calls
-            return (earlier_calls + calls) / (earlier_calls + calls * micro_batches)
-        return (1 - buffer.module.momentum) ** (calls * (micro_batches - 1 - micro_batch))
-
-    @staticmethod
-    def _check_shape(buffer: _Buffer) -> None:
-        if buffer.tensor is None or buffer.tensor.shape != buffer.before.shape:
-            raise Error(f"the buffer '{buffer.name}' has changed its shape since join(); if it is "
-                        "a cache, register it with persistent=False")
+            tensor, counter = buffer.tensor, self._counter_of.get(buffer.module)
+            is_counter = tensor.numel() == 1 and tensor.dtype in (torch.int32, torch.int64)
+            kind = _Counters if is_counter else _Statistics if counter else _Group
+            key = kind, tensor.dtype, tensor.device, counter and counter.tensor.device
+            buffers, room = unfilled.get(key, ({}, 0))
+            if tensor.numel() > room:
+                buffers, room = {}, _GROUP_ON_CPU if tensor.is_cpu else _GROUP_ON_DEVICE
+                members.append((kind, buffers))
+            buffers[number] = buffer
+            if tensor.numel() <= room:
+                unfilled[key] = buffers, room - tensor.numel()
+        counts_before: dict[Any, torch.Tensor] = {}
+        groups: list[_Group] = [_Statistics(buffers, counts_before, self._instance_norm_calls)
+                                for kind, buffers in members if kind is _Statistics]
+        groups += [kind(buffers) for kind, buffers in members if kind is not _Statistics]
+        counts_before |= {buffer.module: view for group in groups
+                          for buffer, view in zip(group.buffers, group.views_before)
+                          if buffer is self._counter_of.get(buffer.module)}
+        return groups
 
 
 class ConstantBuffers:

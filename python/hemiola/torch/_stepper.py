@@ -111,10 +111,10 @@ class Stepper:
             self.engine.contribute([], examples, weight, numbers(values))
             return
         self._state.constant_buffers.require_unchanged()
-        changes, recorded = self._state.buffers.take(micro_batch, micro_batches, values)
+        changes = self._state.buffers.take(micro_batch, micro_batches)
         gradients = self._gradients.take()
         self._rounding.observe(gradients)
-        self._sums.contribute(gradients + changes, examples, weight, recorded)
+        self._sums.contribute(gradients + changes, examples, weight, numbers(values))
         self.audited_input = None
 
     def commit(self) -> None:
@@ -132,7 +132,8 @@ class Stepper:
             first_buffer = len(self._gradients.declarations)
             with self._sums.results() as result:
                 self._gradients.assign(result)
-                self._state.buffers.apply(lambda number: result(first_buffer + number))
+                self._state.buffers.apply([result(first_buffer + number) for number
+                                           in range(len(self._state.buffers.declarations))])
         if self.rows or any(owner.grad is not None for owner in self._gradients.owners):
             self._empty_updates = 0
         elif self.engine.totals()[1] > 0:

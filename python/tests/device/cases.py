@@ -91,6 +91,34 @@ def test_statistics_and_masks_end_as_on_the_cpu(compress):
     assert_same(*(train(model, device, compress=compress)[0] for device in (DEVICE, "cpu")))
 
 
+@pytest.mark.parametrize("precision", ["fixed64", "float32"])
+@pytest.mark.parametrize("value", [-math.inf, math.nan])
+def test_a_buffer_cannot_change_a_value_that_was_not_finite(precision, value):
+    model = nn.Linear(1, 1)
+    model.register_buffer("count", torch.zeros(2))
+    model.register_buffer("mask", torch.tensor([0, value]))
+    model.register_buffer("largest", torch.zeros(2))
+    with (pytest.raises(hemiola.Error, match="'largest' has changed a value"),
+          join(model.to(DEVICE), precision=precision) as run):
+        for step in run.loader(range(6), 2, 1):
+            for _ in step:
+                for buffer in model.count, model.mask:
+                    buffer += 1
+                model.largest.fill_(step.number)
+            model.largest[1] = value
+    assert step.number == 1
+
+
+def test_constant_buffers_may_be_expanded_or_from_inference_mode():
+    model = nn.Module()
+    model.register_buffer("expanded", torch.ones(3, device=DEVICE).expand(2, 3))
+    with torch.inference_mode():
+        model.register_buffer("cached", torch.ones(3, device=DEVICE, dtype=torch.float64))
+    changes = hemiola.torch._buffers.Buffers(model).take(0, 1)
+    assert [change.tolist() for change in changes] == [[0] * 6, [0] * 3]
+    assert model.expanded.sum() == 6 and model.cached.sum() == 3
+
+
 def leave_only(free_bytes, monkeypatch):
     gc.collect()
     torch.cuda.empty_cache()

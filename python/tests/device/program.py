@@ -373,6 +373,35 @@ def launches_of_sums():
     return [after - before for before, after in zip(counts[4:], counts[5:])]
 
 
+def costs_of_buffers(*depths):
+    """The launches and waits of remember(), take() and apply(), for each number of layers."""
+    torch.use_deterministic_algorithms(False)
+
+    def costs_of(function, *arguments):
+        launches, waits = counters.launches, counters.waits
+        function(*arguments)
+        return counters.launches - launches, counters.waits - waits
+
+    def costs_with(layers):
+        model = nn.ModuleList(nn.BatchNorm2d(64, momentum=[0.1, None][layer % 2],
+                                             dtype=[torch.float32, torch.bfloat16][layer % 3 == 0])
+                              for layer in range(layers))
+        for layer in model:
+            layer.register_module("inner", nn.Module())
+            layer.inner.register_buffer("mask", torch.ones(8, 8, dtype=torch.bool))
+            layer.inner.register_buffer("codes", torch.ones(8, 8))
+        buffers = hemiola.torch._buffers.Buffers(model.cuda())
+        results = [None if "mask" in name or name == "0.inner.codes" else torch.ones(size)
+                   for name, size, _ in buffers.declarations]
+        for _ in range(2):  # the first step also examines the device
+            costs = [costs_of(buffers.remember), costs_of(buffers.take, 0, 2)]
+            torch.cuda.synchronize()  # as the end of a step does
+            costs.append(costs_of(buffers.apply, results))
+        return costs
+
+    return [costs_with(int(layers)) for layers in depths]
+
+
 def launches():
     """Those of an operation on a list, which PyTorch's own code does in one kernel."""
     tensors = [torch.zeros(4, device="cuda") for _ in range(8)]

@@ -26,27 +26,42 @@ def missing_feature(device: torch.device) -> str:
     return ""
 
 
-def _is_asynchronous(device: torch.device) -> bool:
+def is_asynchronous(device: torch.device) -> bool:
     return device.type != "cpu" and not missing_feature(device)
 
 
 def upload(tensor: torch.Tensor, device: torch.device) -> torch.Tensor:
     """Like tensor.to(device), without a wait. A source that is not pinned may be reused."""
-    if tensor.is_cpu and _is_asynchronous(device):
+    if tensor.is_cpu and is_asynchronous(device):
         return tensor.pin_memory().to(device, non_blocking=True)
     return tensor.to(device)
 
 
 def download(tensors: Sequence[torch.Tensor]) -> list[torch.Tensor]:
     """Like tensor.cpu() for each, with one wait."""
-    copies = [tensor.to("cpu", non_blocking=_is_asynchronous(tensor.device)) for tensor in tensors]
+    copies = [tensor.to("cpu", non_blocking=is_asynchronous(tensor.device)) for tensor in tensors]
     wait_for(tensor.device for tensor in tensors)
     return copies
 
 
+def download_later(tensor: torch.Tensor) -> Callable[[], torch.Tensor]:
+    """Begins tensor.cpu(). The function returns it, and waits for no kernel that came later."""
+    if not is_asynchronous(tensor.device):
+        return tensor.cpu
+    copy = tensor.to("cpu", non_blocking=True)
+    copied = torch.accelerator.current_stream(tensor.device).record_event()
+
+    def result() -> torch.Tensor:
+        if not copied.query():
+            copied.synchronize()
+        return copy
+
+    return result
+
+
 def wait_for(devices: Iterable[torch.device]) -> None:
     """Waits for this thread's stream on each."""
-    for device in filter(_is_asynchronous, set(devices)):
+    for device in filter(is_asynchronous, set(devices)):
         torch.accelerator.current_stream(device).synchronize()
 
 
