@@ -151,4 +151,5 @@ class ExactRun(Run):
     def _release(self) -> None:
         if self._sums:
             self._sums.release_device()
+            self._stepper.leaks.remove_hooks()
         self._gradients.clear()

@@ -10,11 +10,16 @@ from collections.abc import Sequence
 import torch
 
 from ._devices.device_sum import BLOCK
-from ._devices.transfers import numbers
+from ._devices.transfers import map_joined, numbers
 
 _BLOCKS_SAMPLED = 64  # of each tensor
 _MICRO_BATCHES = 16  # the first ones of this process
 _SHARE_TO_WARN = 0.1  # of a tensor's values that are in regular use
+
+
+def _relative_magnitudes(blocks: torch.Tensor) -> torch.Tensor:
+    magnitudes = blocks.float().abs()
+    return (magnitudes / magnitudes.mean(1, keepdim=True)).nan_to_num(0)
 
 
 class RoundingCheck:
@@ -30,14 +35,15 @@ class RoundingCheck:
         self._micro_batches += 1
         if self._micro_batches > _MICRO_BATCHES:
             return
+        sampled = {}
         for number in self._names:
             if (gradient := gradients[number]) is None:
                 continue
             count = gradient.numel() // BLOCK
             blocks = gradient.detach().reshape(-1)[:count * BLOCK].view(count, BLOCK)
-            sample = blocks[::count // _BLOCKS_SAMPLED | 1].float().abs()
-            self._samples.setdefault(number, []).append(
-                (sample / sample.mean(1, keepdim=True)).nan_to_num(0))
+            sampled[number] = blocks[::count // _BLOCKS_SAMPLED | 1]
+        for number, sample in zip(sampled, map_joined(_relative_magnitudes, [*sampled.values()])):
+            self._samples.setdefault(number, []).append(sample)
         if self._micro_batches == _MICRO_BATCHES and self._samples:
             self._warn()
             self._samples = {}

@@ -19,7 +19,7 @@ from .._runtime.encoding import decode, encode
 from . import _safetensors
 from ._buffers import Buffers, BuffersAtJoin, ConstantBuffers
 from ._devices.hashes import combine_hashes, hash_each
-from ._devices.transfers import largest_magnitudes, norms, numbers, samples
+from ._devices.transfers import is_plain_on_device, largest_magnitudes, norms, numbers, samples
 from ._optimizers import Optimizers
 from ._parameters import Parameters
 
@@ -29,11 +29,14 @@ _SMALL_STATE_BYTES = 64 * 1024
 def _those_with(test: Callable[[str, torch.Tensor], torch.Tensor],
                 tensors: dict[str, torch.Tensor]) -> list[str]:
     """Names the tensors in which `test` marks a value. It must mark no finite one."""
-    # Sums need no memory, but may overflow. float8 has no sum.
-    sums = {name: tensor.detach().sum() for name, tensor in tensors.items()
-            if (tensor.is_floating_point() or tensor.is_complex()) and tensor.element_size() > 1}
-    suspects = [name for name, total in zip(sums, numbers(list(sums.values())))
-                if not cmath.isfinite(total)]
+    floats = {name: tensor for name, tensor in tensors.items()  # float8 has no reductions
+              if (tensor.is_floating_point() or tensor.is_complex()) and tensor.element_size() > 1}
+    # Maxima take few kernels on a device. Sums are faster on the CPU, but may overflow.
+    maxima = largest_magnitudes([tensor.detach() if is_plain_on_device(tensor) else None
+                                 for tensor in floats.values()])
+    sizes = numbers([tensor.detach().sum() if largest is None else largest
+                     for tensor, largest in zip(floats.values(), maxima)])
+    suspects = [name for name, size in zip(floats, sizes) if not cmath.isfinite(size)]
     found = numbers([test(name, tensors[name].detach().to_dense()).any() for name in suspects])
     return [name for name, is_marked in zip(suspects, found) if is_marked]
 

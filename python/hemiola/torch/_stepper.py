@@ -45,16 +45,17 @@ class Stepper:
         # Nodes that have augmented a micro-batch differently need not get the same gradient.
         self.audited_input: int | None = None
         self.rows = rows  # if the model has embeddings
+        self.leaks = LeakDetector(state.parameters.trainable, state.optimizers)
         self._state = state
         self._gradients = gradients
         self._sums = sums
-        self._leaks = LeakDetector(state.parameters.trainable, state.optimizers)
         self._rounding = RoundingCheck(gradients.declarations, engine.compressed_bits)
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
         self._hooks: list[RemovableHandle] = []  # that exist only during a part of a step
         self._has_checked_scaler = bool(state.scalers)
+        self._has_looked_for_buffers = False  # in this step
         # A parameter whose version counter reveals a hand-written update inside a micro-batch.
         self._watched: torch.Tensor | None = None
         self._watched_version = 0
@@ -65,10 +66,10 @@ class Stepper:
     def begin_micro_batches(self) -> None:
         self._state.parameters.notice_changes()
         self._state.require_savable()
-        self._state.buffers_at_join.require_no_others()
+        self._has_looked_for_buffers = False
         self._remove_hooks()
         self._before_updates(_refuse_update_in_micro_batch)
-        self._hooks += self._leaks.add_hooks()
+        self.leaks.begin_step()
         self._gradients.clear()
         if self.rows:
             self.rows.begin_step(self.engine.loop_number)
@@ -98,7 +99,8 @@ class Stepper:
                    values: Sequence[float | torch.Tensor]) -> None:
         if self._watched is not None and self._watched._version != self._watched_version:
             _refuse_update_in_micro_batch()
-        self._leaks.end_micro_batch()
+        self._refuse_new_buffers()
+        self.leaks.end_micro_batch()
         if self._replica:
             self._replica.require_still_frozen()
         if self.rows:
@@ -119,6 +121,8 @@ class Stepper:
 
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
+        self._refuse_new_buffers()
+        self.leaks.end_step()
         self._remove_hooks()
         if not self._has_checked_scaler:
             self._before_updates(self._refuse_unregistered_scaler)
@@ -150,6 +154,12 @@ class Stepper:
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
         self._remove_hooks()
+
+    def _refuse_new_buffers(self) -> None:
+        """It visits every module, so it runs when the device is busy with a micro-batch."""
+        if not self._has_looked_for_buffers:
+            self._has_looked_for_buffers = True
+            self._state.buffers_at_join.require_no_others()
 
     def _refuse_lasting_empty_updates(self, *_: object) -> None:
         """An optimizer may need no gradient, so the weights decide."""

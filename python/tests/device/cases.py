@@ -109,6 +109,25 @@ def test_a_buffer_cannot_change_a_value_that_was_not_finite(precision, value):
     assert step.number == 1
 
 
+@pytest.mark.parametrize("micro_batches", [1, 3])
+@pytest.mark.parametrize("leaks", [False, True])
+def test_a_loss_that_leaks_into_another_optimizer_is_noticed_without_a_wait(leaks, micro_batches):
+    model = nn.Sequential(nn.Linear(1, 1), nn.Linear(1, 1)).to(DEVICE)
+    optimizers = [torch.optim.SGD(layer.parameters()) for layer in model]
+    x = torch.ones(1, device=DEVICE)
+    refusal = pytest.raises(hemiola.Error, match="different optimizers")
+    with refusal if leaks else contextlib.nullcontext(), join(model, optimizers) as run:
+        for step in run.loader(range(micro_batches), micro_batches, 1):
+            for _ in step:
+                waits = counters.waits
+                model(x).backward()
+                if not leaks:
+                    optimizers[1].zero_grad(set_to_none=False)
+                model[1](x).backward()
+                assert counters.waits == waits
+    assert not model[0].weight._backward_hooks
+
+
 def test_constant_buffers_may_be_expanded_or_from_inference_mode():
     model = nn.Module()
     model.register_buffer("expanded", torch.ones(3, device=DEVICE).expand(2, 3))
@@ -365,13 +384,14 @@ def test_bitsandbytes_keeps_a_loaded_state_in_paged_memory(kind):
         assert places(optimizer) == places(expected) and b"".join(target.save()) == saved
 
 
-@pytest.mark.parametrize("size", [1, 3, 1 << 16, 400_001])
+@pytest.mark.parametrize("size", [1, 3, 8, 1 << 16, 400_000, 400_001])
 def test_a_hash_is_that_of_the_cpu_and_notices_any_bit(size):
     data = torch.randint(256, [size + 1], dtype=torch.uint8)[1:]
     variants = {at: data.clone() for at in (0, size // 2, size - 1)}
     for at, variant in variants.items():
         variant[at] ^= 128
     variants["original"] = data
+    variants["floats"] = data.float()
     found = hashes.hash_each(variants)
     assert len(set(found.values())) == len(variants)
     assert hashes.hash_each({key: value.to(DEVICE) for key, value in variants.items()}) == found

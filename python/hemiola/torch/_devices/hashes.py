@@ -5,13 +5,14 @@ multilinear hash of Carter and Wegman, 1979). Only these products are downloaded
 """
 
 import functools
-from collections.abc import Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 import torch
 
 from ..._core import hash_bytes
-from .transfers import download, upload
+from .transfers import download, is_plain_on_device, upload
 
 _ROW = 1 << 14  # words
 _ROWS_AT_ONCE = 256  # bounds the temporary memory on a device
@@ -24,10 +25,10 @@ def _keys(device: torch.device) -> torch.Tensor:
 
 
 def _times_keys(rows: torch.Tensor) -> torch.Tensor:
-    keys = _keys(rows.device)[:rows.shape[1]]
+    keys = _keys(rows.device)[:rows.shape[-1]]
     if rows.is_cpu:  # NumPy is faster, because it needs no temporary matrix
         return torch.from_numpy(np.einsum("ij,j->i", rows.numpy(), keys.numpy()))
-    return rows.long().mul_(keys).sum(1)
+    return rows.long().mul_(keys).sum(-1)
 
 
 def _row_products(tensor: torch.Tensor) -> torch.Tensor:
@@ -44,9 +45,38 @@ def _row_products(tensor: torch.Tensor) -> torch.Tensor:
     return torch.cat([_times_keys(rows) for rows in (*blocks, words[None, end:])])
 
 
+def _row_products_of_equals(tensors: Sequence[torch.Tensor]) -> torch.Tensor:
+    """Returns a row for each tensor. Unless there is only one, they have equally many words."""
+    if len(tensors) == 1:
+        return _row_products(tensors[0])[None]
+    words = torch.cat([tensor.detach().reshape(-1) for tensor in tensors]).view(torch.int32)
+    words = words.view(len(tensors), -1)
+    end = words.shape[1] // _ROW * _ROW
+    parts = [words[:, :end].unflatten(1, (end // _ROW, _ROW))] if end else []
+    return torch.cat([_times_keys(rows) for rows in (*parts, words[:, None, end:])], dim=1)
+
+
+def _batches(tensors: Mapping[str, torch.Tensor]) -> list[list[str]]:
+    """A model repeats a few sizes, so small tensors on a device can share their kernels."""
+    batches, equals = [], defaultdict(list)
+    for name, tensor in tensors.items():
+        if is_plain_on_device(tensor) and tensor.nbytes % 4 == 0:
+            equals[tensor.device, tensor.dtype, tensor.nbytes // 4].append(name)
+        else:
+            batches.append([name])
+    for (_, _, words), names in equals.items():
+        count = _ROWS_AT_ONCE * _ROW // words or 1
+        batches += [names[first:first + count] for first in range(0, len(names), count)]
+    return batches
+
+
 def hash_each(tensors: Mapping[str, torch.Tensor]) -> dict[str, int]:
-    products = download([_row_products(tensor) for tensor in tensors.values()])
-    return {name: hash_bytes(vector.numpy()) for name, vector in zip(tensors, products)}
+    batches = _batches(tensors)
+    products = download([_row_products_of_equals([tensors[name] for name in names])
+                         for names in batches])
+    hashes = {name: hash_bytes(vector) for names, matrix in zip(batches, products)
+              for name, vector in zip(names, matrix.numpy())}
+    return {name: hashes[name] for name in tensors}
 
 
 def combine_hashes(hashes: Iterable[int]) -> int:

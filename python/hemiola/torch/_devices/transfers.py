@@ -65,6 +65,12 @@ def wait_for(devices: Iterable[torch.device]) -> None:
         torch.accelerator.current_stream(device).synchronize()
 
 
+def is_plain_on_device(tensor: torch.Tensor) -> bool:
+    """Whether one kernel can process it together with others."""
+    return (not tensor.is_cpu and type(tensor) in (torch.Tensor, torch.nn.Parameter)
+            and tensor.layout is torch.strided and tensor.numel() > 0)
+
+
 def _groups(values: Iterable[Any]) -> list[list[int]]:
     """The positions of the tensors, in groups that a single kernel can process."""
     groups: dict[object, list[int]] = {}
@@ -91,6 +97,15 @@ def numbers(values: Sequence[Any]) -> list[Any]:
         vector.tolist() for vector in download([torch.stack(group) for group in groups])])
 
 
+def float_or_double(value: Any) -> Any:
+    """Returns float(value), unless that would wait. A tensor of float64 then stands for it."""
+    if isinstance(value, torch.Tensor):
+        value = value.detach()
+        if is_asynchronous(value.device):
+            return value.reshape(()).to(torch.float64, copy=True)
+    return float(value)
+
+
 def samples(tensors: Sequence[torch.Tensor], count: int) -> list[list[float]]:
     """Returns up to `count` evenly spaced values of each tensor, with one wait."""
     views = [tensor.as_strided((min(count, size := tensor.numel()),),
@@ -98,6 +113,13 @@ def samples(tensors: Sequence[torch.Tensor], count: int) -> list[list[float]]:
     return _replace_groups(views, lambda groups: [
         [part.tolist() for part in joined.split(list(map(len, group)))]
         for group, joined in zip(groups, download([torch.cat(group) for group in groups]))])
+
+
+def map_joined(function: Callable[[torch.Tensor], torch.Tensor],
+               tensors: Sequence[torch.Tensor]) -> list[torch.Tensor]:
+    """Applies a function that treats each row on its own to all tensors, with few kernels."""
+    return _replace_groups(tensors, lambda groups: [
+        function(torch.cat(group)).split(list(map(len, group))) for group in groups])
 
 
 def norms(tensors: Sequence[torch.Tensor | None], order: float) -> list[Any]:
