@@ -91,6 +91,12 @@ def test_a_micro_batch_is_added_in_few_launches():
     assert 0 < max(launches) <= 30
 
 
+@pytest.mark.parametrize("framework", ["trainer", "lightning", "accelerate"])
+def test_an_adapter_adds_no_wait_and_no_pageable_upload_between_micro_batches(framework):
+    [[alone, exact, local]] = results_of("waits_under", framework, env={"FAKE_CUDA_DEVICES": "1"})
+    assert np.all(np.array([exact, local]) <= alone)
+
+
 def test_more_buffers_take_no_more_launches_and_none_takes_a_wait():
     [[few, many]] = results_of("costs_of_buffers", 6, 24, env={"FAKE_CUDA_VALUES": "0"})
     assert few == many

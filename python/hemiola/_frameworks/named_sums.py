@@ -9,9 +9,17 @@ from typing import Any
 
 import numpy as np
 
+from ..torch._devices.transfers import numbers
 from .collectives import Collectives
 
-Term = tuple[Any, float, float]  # a name, a sum of values, and their weight
+# A name, a sum of values, and their weight. During a step, the sum may be on a device.
+Term = tuple[Any, Any, float]
+
+
+def downloaded(terms: Sequence[Term]) -> list[Term]:
+    """Returns the terms with numbers as their sums, after at most one wait."""
+    return [(name, total, weight) for (name, _, weight), total
+            in zip(terms, numbers([total for _, total, _ in terms]))]
 
 
 class StepMetrics:
@@ -24,7 +32,7 @@ class StepMetrics:
         self.known = list(known)
         self._new: dict[int, list[Term]] = {}  # by micro-batch
 
-    def of_micro_batch(self, index: int, terms: Sequence[Term]) -> list[float]:
+    def of_micro_batch(self, index: int, terms: Sequence[Term]) -> list[Any]:
         """Returns the number of new names, then a sum and a weight for each known one."""
         self._new[index] = [term for term in terms if term[0] not in self.known]
         values = [0.0] * (2 * len(self.known))
@@ -37,6 +45,7 @@ class StepMetrics:
         some_are_new, *values = sums
         new, self._new = self._new, {}
         if some_are_new:
+            new = {index: downloaded(terms) for index, terms in new.items()}
             for terms in collectives.exchange(new, micro_batches).values():
                 self._add(values, terms)
         return list(zip(self.known, values[::2], values[1::2], strict=True))

@@ -7,18 +7,21 @@ the job's step before the framework needs it.
 
 import math
 import warnings
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any
 
 import torch
+from torch.utils.data._utils.pin_memory import pin_memory
 
 from .._core import Error
 from .._runtime import state as _state
 from ..torch import Run, Step
 from ..torch._data.samplers import seed_sampler
 from ..torch._data.stream import Batching, Stream, StreamPass, is_stream
+from ..torch._devices.choice import devices_of
+from ..torch._devices.transfers import is_asynchronous
 from ..torch._exact_loader import MAX_STEPS, ExactStep, warn_of_idle_nodes
 from ..torch._exact_run import ExactRun
 from ..torch._loader import load_examples, note_examples
@@ -154,6 +157,7 @@ class StepLoop:
                            "batches, and make the batches smaller by the same factor")
         self._run = run
         self._loader = loader
+        self._pins_memory = loader.pin_memory and any(map(is_asynchronous, devices_of(run.model)))
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation
         self._seed = seed
@@ -181,6 +185,18 @@ class StepLoop:
     @property
     def is_local(self) -> bool:
         return self._run._stepper.engine.is_local
+
+    @property
+    def parameters(self) -> Iterable[torch.Tensor]:
+        """Those that can get a gradient, without a visit to every module."""
+        return self._run._stepper._state.parameters.trainable.values()
+
+    def pinned(self, batch: Any) -> Any:
+        """Does what the DataLoader's `pin_memory` asks for, so that an upload need not wait."""
+        if self._pins_memory:
+            with suppress(RuntimeError):  # a tensor may be on the device already
+                return pin_memory(batch)
+        return batch
 
     def scale_rates_of_rows(self, factor: float) -> None:
         """Sets the learning rates of any embeddings to this multiple of the declared ones."""

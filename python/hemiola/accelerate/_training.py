@@ -77,6 +77,7 @@ class Training:
                 self.run._progress_bars.choose(iterations.step.number)
                 for batch in iterations:
                     self.main_process.begin_iteration()
+                    batch = self._loop.pinned(batch)
                     yield send_to_device(batch, device, non_blocking) if device else batch
                     if self._pass_number != number:
                         raise Error("a loop over the training data continues after the next epoch "

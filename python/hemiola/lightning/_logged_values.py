@@ -14,6 +14,7 @@ from lightning.pytorch.utilities.data import extract_batch_size
 
 from .._core import Error
 from .._frameworks import patch_attributes
+from ..torch._devices.transfers import float_or_double, upload
 
 _OPTIONS = ("prog_bar", "logger", "on_step", "on_epoch", "enable_graph", "add_dataloader_idx",
             "metric_attribute", "rank_zero_only")
@@ -50,7 +51,7 @@ def capture(trainer: pl.Trainer) -> Iterator[list[Call]]:
         yield calls
 
 
-def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
+def sum_and_weight(call: Call, batch: Any) -> tuple[Any, float]:
     """Returns what a call in training_step() adds to the sums over the micro-batches."""
     description, value, batch_size = call
     name, reduction = description["name"], description["reduce_fx"]
@@ -64,11 +65,11 @@ def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
     weight: float = 1
     if reduction == "mean" and description["on_epoch"]:
         weight = extract_batch_size(batch) if batch_size is None else float(batch_size)
-    return value.item() * weight, weight
+    return float_or_double(value) * weight, weight
 
 
 def log_sum(trainer: pl.Trainer, description: Description, total: float, weight: float) -> None:
     if weight:
         value = total if description["reduce_fx"] == "sum" else total / weight
-        tensor = torch.tensor(value, device=trainer.strategy.root_device)
+        tensor = upload(torch.tensor(value, device="cpu"), trainer.strategy.root_device)
         replay(trainer, trainer._results, (description, tensor, round(weight)))

@@ -27,6 +27,7 @@ from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_train_loader, warm_up
+from ..torch._devices.transfers import upload
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._refusals import state_objects
 from ..torch._warm_up import tolerating_errors
@@ -265,7 +266,7 @@ class Strategy(SingleDeviceStrategy):
         if data.is_last(index):
             fetcher.length = last + 1
         self._step = self._loop.take(epoch, index)
-        return batch
+        return self._loop.pinned(batch)
 
     def training_step(self, *arguments: Any) -> torch.Tensor | None:
         """Computes this node's share of the step, and returns the mean loss of the whole batch.
@@ -276,7 +277,8 @@ class Strategy(SingleDeviceStrategy):
         if self._loop.is_local:
             self._tally.begin_step()
         for batch in step:
-            self._compute_micro_batch(batch, takes_index=len(arguments) > 1)
+            self._compute_micro_batch(self._loop.pinned(batch), takes_index=len(arguments) > 1)
+        self._tally.end_step()
         # A slow node may come to a local step without ever having had a micro-batch.
         loss, fraction_with_loss, *means = step.means or (0.0, 1.0)
         if not self._loop.is_local:
@@ -288,11 +290,12 @@ class Strategy(SingleDeviceStrategy):
             self._tally.add_up(module.trainer, self._collectives)
         self._step = None
         # Lightning may call zero_grad() between this method and backward().
-        self._gradients = [(parameter, parameter.grad) for parameter in module.parameters()]
-        module.zero_grad(set_to_none=True)
+        self._gradients = [(parameter, parameter.grad) for parameter in self._loop.parameters]
+        for parameter, _ in self._gradients:
+            parameter.grad = None
         if not fraction_with_loss:
             return None
-        return torch.tensor(loss / fraction_with_loss, device=self.root_device)
+        return upload(torch.tensor(loss / fraction_with_loss, device="cpu"), self.root_device)
 
     def _compute_micro_batch(self, batch: Any, takes_index: bool) -> None:
         step, trainer = self._step, self.lightning_module.trainer

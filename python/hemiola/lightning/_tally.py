@@ -14,7 +14,7 @@ import numpy as np
 from lightning.pytorch.callbacks import ModelCheckpoint, Timer
 
 from .._frameworks.collectives import Collectives
-from .._frameworks.named_sums import sum_tallies
+from .._frameworks.named_sums import Term, downloaded, sum_tallies
 from ._logged_values import Call, Description, log_sum, sum_and_weight
 
 _EARLIER_STEPS, _LAST_STEP = 0, 1
@@ -49,6 +49,7 @@ class Tally:
         self.has_pending_steps = False
         # A sum and a weight, both for the earlier steps and for the last one.
         self._sums: dict[Any, np.ndarray] = defaultdict(partial(np.zeros, (2, 2)))
+        self._terms: list[Term] = []  # of the current step
 
     def begin_step(self) -> None:
         self.has_pending_steps = True
@@ -58,7 +59,12 @@ class Tally:
 
     def add_micro_batch(self, batch: Any, calls: list[Call]) -> None:
         for call in calls:
-            self._sums[_key(call[0])][_LAST_STEP] += sum_and_weight(call, batch)
+            self._terms.append((_key(call[0]), *sum_and_weight(call, batch)))
+
+    def end_step(self) -> None:
+        for key, *sums in downloaded(self._terms):
+            self._sums[key][_LAST_STEP] += sums
+        self._terms = []
 
     def add_up(self, trainer: pl.Trainer, collectives: Collectives) -> None:
         """Logs the sums of all nodes. It is a collective operation that averages no models."""

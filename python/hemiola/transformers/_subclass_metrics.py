@@ -14,7 +14,8 @@ import torch
 
 from .._frameworks import check_version
 from .._frameworks.collectives import Collectives
-from .._frameworks.named_sums import StepMetrics, Term, sum_tallies
+from .._frameworks.named_sums import StepMetrics, Term, downloaded, sum_tallies
+from ..torch._devices.transfers import float_or_double
 
 
 class _Attributes:
@@ -58,7 +59,7 @@ class _SentenceTransformers(_Attributes):
     def take(self, trainer: Any) -> list[Term]:
         components = trainer.accum_loss_components
         trainer.accum_loss_components = {mode: {} for mode in components}
-        return [((mode, name), float(total), 1.0)
+        return [((mode, name), float_or_double(total), 1.0)
                 for mode, totals in components.items() for name, total in totals.items()]
 
     def put(self, trainer: Any, terms: Iterable[Term]) -> None:
@@ -90,23 +91,28 @@ class SubclassMetrics:
 
     def capture(self, compute: Callable[[], Any]) -> tuple[Any, list[Term]]:
         """Returns the result and the metrics of work that only this node does."""
+        result, terms = self.capture_on_device(compute)
+        return result, downloaded(terms)
+
+    def capture_on_device(self, compute: Callable[[], Any]) -> tuple[Any, list[Term]]:
+        """Like capture(), without a wait."""
         earlier = self._attributes.take(self._trainer)  # from code that every node runs
         try:
             result = compute()
         finally:  # the training goes on after a failed warm-up
             terms = self._attributes.take(self._trainer)
-            self._attributes.put(self._trainer, earlier)
+            self._attributes.put(self._trainer, downloaded(earlier))
         return result, terms
 
     def add(self, terms: Iterable[Term] = ()) -> None:
         """Adds the terms, and what is in the trainer's attributes. All nodes must call it alike."""
-        for name, total, count in (*self._attributes.take(self._trainer), *terms):
+        for name, total, count in downloaded([*self._attributes.take(self._trainer), *terms]):
             if count:
                 earlier_total, earlier_count = self._totals.get(name, (0.0, 0.0))
                 self._totals[name] = earlier_total + total, earlier_count + count
 
-    def add_to_tally(self, terms: Iterable[Term]) -> None:
-        for name, *sums in terms:
+    def add_to_tally(self, terms: Sequence[Term]) -> None:
+        for name, *sums in downloaded(terms):
             self._tally[name] += sums
 
     def add_up_tallies(self, collectives: Collectives) -> None:

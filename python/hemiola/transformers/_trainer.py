@@ -15,6 +15,7 @@ from typing import Any
 
 import torch
 import transformers
+from accelerate.utils import send_to_device
 from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ExportableState
 from transformers.trainer_utils import has_length
@@ -32,8 +33,10 @@ from .._frameworks import (
 from .._frameworks.collectives import Collectives
 from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
+from .._frameworks.named_sums import Term
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_train_loader, warm_up
+from ..torch._devices.transfers import float_or_double, is_asynchronous
 from ..torch._warm_up import tolerating_errors
 from ._best_weights import BestWeights
 from ._evaluation import SharedEvaluation
@@ -58,6 +61,10 @@ def _use_own_device(args: transformers.TrainingArguments) -> None:
     if args.device.type != "cpu":
         args._setup_devices = args.distributed_state.device = hemiola_torch.device()
         args._n_gpu = 1
+
+
+def _device_of_labels(inputs: Any, default: torch.device) -> torch.device:
+    return getattr(inputs.get("labels") if isinstance(inputs, Mapping) else None, "device", default)
 
 
 def _position_in_stream(checkpoint: str) -> tuple[int, int]:
@@ -220,15 +227,17 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             return torch.zeros((), device=self.args.device)
         if self._loop.data_of(self._position[0]).is_last(step.index):
             self.control.should_epoch_stop = True  # Trainer does not know a stream's length
-        model.train()
+        if not model.training:  # each micro-batch calls it too, and it visits every module
+            model.train()
         self.optimizer.train()  # a schedule-free optimizer changes the parameters in this call
         group = self.optimizer.param_groups[0]
         if full_rate := group.get("initial_lr", self.args.learning_rate):
             self._loop.scale_rates_of_rows(float(group["lr"]) / float(full_rate))
         with patch_attributes(self, current_gradient_accumulation_steps=1):
-            for inputs in step:
-                self._compute_micro_batch(model, step, inputs)
+            terms = [term for inputs in step
+                     for term in self._compute_micro_batch(model, step, inputs)]
         if self._loop.is_local:
+            self._subclass_metrics.add_to_tally(terms)
             self._steps_in_tally += 1
             return torch.zeros((), device=self.args.device)
         loss, *means = step.means
@@ -240,7 +249,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         return torch.full((), loss, device=self.args.device)
 
     def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
-                             inputs: Any) -> None:
+                             inputs: Any) -> list[Term]:
+        """Returns the subclass's metrics. It adds no wait for the device to those of Trainer."""
         # _run_epoch() has shadowed these methods on the instance.
         cls = type(self)
         operations = cls.floating_point_ops(self, inputs)
@@ -249,22 +259,27 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             tokens = self.state.num_input_tokens_seen
         # Trainer takes the mean over the labels of the whole batch if it can count them, and
         # otherwise the mean over the micro-batches.
-        labels = self._get_num_items_in_batch([inputs], self.args.device)
+        labels = self._get_num_items_in_batch([inputs], _device_of_labels(inputs, self.args.device))
         is_unscaled = getattr(self, "loss_is_scaled_for_ga", None) is False  # since release 5.19
-        weight = 1.0 if labels is None or is_unscaled else float(labels)
+        weight = 1.0 if labels is None or is_unscaled else float_or_double(labels)
+        labels = labels if labels is None else labels.clamp(1)
+        if is_asynchronous(self.args.device):  # training_step() would wait for each upload
+            inputs, labels = send_to_device(self._loop.pinned([inputs, labels]), self.args.device,
+                                            non_blocking=True)
         self._micro_batches_computed += 1
         is_checked = self._micro_batches_computed <= _CHECKED_MICRO_BATCHES
         with check_no_carried_state(self) if is_checked else nullcontext():
-            loss, terms = self._subclass_metrics.capture(lambda: cls.training_step(
-                self, model, inputs, labels if labels is None else labels.clamp(1)))
+            loss, terms = self._subclass_metrics.capture_on_device(
+                lambda: cls.training_step(self, model, inputs, labels))
         sums = [operations, tokens]
         if self._loop.is_local:
-            self._tally.add_micro_batch(loss.item(), weight, operations, tokens)
-            self._subclass_metrics.add_to_tally(terms)
+            self._tally.add_micro_batch(float_or_double(loss), weight, operations, tokens)
         else:
             sums += self._subclass_metrics.step.of_micro_batch(step.micro_batch, terms)
         step.weight(weight)
-        step.record(loss, *(value / max(weight, 1) for value in sums))
+        divisor = weight.clamp(1) if isinstance(weight, torch.Tensor) else max(weight, 1)
+        step.record(loss, *(value / divisor for value in sums))
+        return terms
 
     def _add_up_tallies(self) -> None:
         """Gives Trainer the whole job's loss and counts of the local steps since the last call."""

@@ -9,7 +9,9 @@ import random
 import signal
 import sys
 import time
+from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import fake_cuda
 import hemiola.torch
@@ -400,6 +402,115 @@ def costs_of_buffers(*depths):
         return costs
 
     return [costs_with(int(layers)) for layers in depths]
+
+
+class Waits(nn.Linear):
+    """A model that notes the waits and the pageable uploads from each forward pass to the next."""
+
+    def __init__(self):
+        super().__init__(3, 3)
+        self.marks = []
+        self.of_steps = torch.zeros(2, dtype=torch.int64)  # within ExactStep, as in a plain loop
+
+    def forward(self, x, labels=None, **_):
+        self.marks.append(self.counts() - self.of_steps)
+        return {"loss": super().forward(x).sin().mean()}
+
+    def counts(self):
+        return torch.tensor([counters.waits, counters.up_pageable])
+
+    def leaving_out_steps(self, micro_batches):
+        def without_counts(step):
+            batches = micro_batches(step)
+            while True:
+                before, batch = self.counts(), next(batches, None)
+                self.of_steps += self.counts() - before
+                if batch is None:
+                    return
+                yield batch
+
+        return without_counts
+
+    def most_within_last_step(self):
+        return torch.stack(self.marks[-4:]).diff(dim=0).amax(0).tolist()
+
+
+def fit_with_trainer(model, data, scheme):
+    import hemiola.transformers
+    import transformers
+
+    class WithComponents(hemiola.transformers.Trainer if scheme else transformers.Trainer):
+        """It collects metrics as sentence-transformers does."""
+        accum_loss_components = {"train": {}}  # noqa: RUF012
+
+        def compute_loss(self, model, inputs, **_):
+            loss, sums = model(**inputs)["loss"], self.accum_loss_components["train"]
+            sums["part"] = sums.get("part", 0) + loss.detach()
+            return loss
+
+    arguments = transformers.TrainingArguments(
+        "out", num_train_epochs=1, per_device_train_batch_size=2, gradient_accumulation_steps=4,
+        fp16=scheme != "diloco", logging_nan_inf_filter=False, report_to=[], save_strategy="no")
+    trainer = WithComponents(model, arguments, train_dataset=data,
+                             **{"scheme": scheme} if scheme else {})
+    trainer.train()
+    return scheme and trainer.run
+
+
+def fit_with_lightning(model, data, scheme):
+    import lightning.pytorch as pl
+    from hemiola.lightning import Strategy
+
+    class Module(pl.LightningModule):
+        def training_step(self, batch):
+            self.log("loss", loss := self.model(**batch)["loss"])
+            return loss
+
+        def configure_optimizers(self):
+            return torch.optim.AdamW(self.parameters())
+
+    module, strategy = Module(), Strategy(scheme=scheme) if scheme else "auto"
+    module.model = model
+    pl.Trainer(devices=1, strategy=strategy, max_epochs=1, accumulate_grad_batches=4, logger=False,
+               precision="bf16-mixed" if scheme == "diloco" else "16-mixed",
+               enable_progress_bar=False, enable_checkpointing=False).fit(
+        module, torch.utils.data.DataLoader(data, 2, pin_memory=True))
+    return scheme and strategy.run
+
+
+def fit_with_accelerate(model, data, scheme):
+    import accelerate
+    from hemiola.accelerate import Accelerator
+    accelerate.state.AcceleratorState._reset_state(reset_partial_state=True)
+    accelerator = (partial(Accelerator, scheme=scheme) if scheme else accelerate.Accelerator)(
+        mixed_precision="bf16" if scheme == "diloco" else "fp16", gradient_accumulation_steps=4,
+        dataloader_config=accelerate.DataLoaderConfiguration(non_blocking=True))
+    model, optimizer, loader = accelerator.prepare(
+        model, torch.optim.AdamW(model.parameters()),
+        torch.utils.data.DataLoader(data, 2, pin_memory=True))
+    for _ in accelerator.epochs(1) if scheme else range(1):
+        for batch in loader:
+            with accelerator.accumulate(model):
+                accelerator.backward(model(**batch)["loss"])
+                optimizer.step()
+                optimizer.zero_grad()
+    return scheme and accelerator.run
+
+
+def waits_under(framework):
+    """Between two micro-batches of a step: for the framework alone, in exact and in local steps."""
+    data = [{"x": torch.randn(3), "labels": torch.ones(3, dtype=torch.int64)} for _ in range(32)]
+    step, results = hemiola.torch._exact_loader.ExactStep, []
+    for scheme in None, "exact", "diloco":
+        model = Waits()
+        with (mock.patch.object(step, "_micro_batches",
+                                model.leaving_out_steps(step._micro_batches)),
+              mock.patch.dict(os.environ)):
+            if run := globals()[f"fit_with_{framework}"](model, data, scheme):
+                assert run._stepper.engine.is_local == (scheme == "diloco")
+                run.finish()
+        results.append(model.most_within_last_step())
+    return results
 
 
 def launches():
