@@ -97,6 +97,11 @@ def test_an_adapter_adds_no_wait_and_no_pageable_upload_between_micro_batches(fr
     assert np.all(np.array([exact, local]) <= alone)
 
 
+def test_the_error_of_a_device_has_one_traceback():
+    job = Job(PROGRAM, "failing_device")
+    assert job.wait() != 0 and job.output.count("Traceback") == 1
+
+
 def test_more_buffers_take_no_more_launches_and_none_takes_a_wait():
     [[few, many]] = results_of("costs_of_buffers", 6, 24, env={"FAKE_CUDA_VALUES": "0"})
     assert few == many

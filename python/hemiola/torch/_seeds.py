@@ -8,7 +8,7 @@ import hashlib
 import random
 import struct
 from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 import numpy as np
 import torch
@@ -40,9 +40,9 @@ def seed_generators(key: bytes) -> None:
     _foreign_seed = for_torch
     # torch.manual_seed() would also record a stack trace for each unused type of device.
     torch.default_generator.manual_seed(for_torch)
-    _seed_accelerator(for_torch)
     random.seed(for_random)
     np.random.seed(for_numpy)
+    _seed_accelerator(for_torch)
 
 
 def _seed_accelerator(seed: int) -> None:
@@ -101,4 +101,6 @@ class SharedRandomState:
                     self.move_to(derive_key(outer, number_of(item)))
                     yield item
         finally:
-            self.move_to(derive_key(outer, "end"))
+            # A device's error may be what ends the loop. It lasts, so any later use raises it too.
+            with suppress(torch.AcceleratorError):
+                self.move_to(derive_key(outer, "end"))

@@ -375,6 +375,18 @@ def launches_of_sums():
     return [after - before for before, after in zip(counts[4:], counts[5:])]
 
 
+def failing_device():
+    # Some releases of PyTorch ask the device this whenever they seed it.
+    torch.cuda.manual_seed_all = lambda _: torch.cuda.is_current_stream_capturing()
+    model = nn.Linear(1, 1).cuda()
+    run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+    for _ in run.epochs(1):
+        for step in run.loader(range(2), 2, 1):
+            for _ in step:
+                counters.error = 710  # an assertion in a kernel
+                model.bias.item()
+
+
 def costs_of_buffers(*depths):
     """The launches and waits of remember(), take() and apply(), for each number of layers."""
     torch.use_deterministic_algorithms(False)
