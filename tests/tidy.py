@@ -163,6 +163,7 @@ EXCEPTIONS = {
     "hemiola/steps/audit.cc": "tested in a job: tests/steps/audits_test.cc",
     "hemiola/steps/coordinator.cc": "tested in a job: tests/steps",
     "hemiola/steps/fixed_point.cc": "tested in accumulator_test.cc",
+    "hemiola/steps/machine_sum.cc": "tested in chunked_sum_test.cc",
     "hemiola/steps/machines.cc": "tested in chunked_sum_test.cc",
     "hemiola/steps/arrival_barrier.cc": "tested in a job: tests/steps",
     "hemiola/steps/node_steps.cc": "tested in a job: tests/steps",
@@ -170,7 +171,6 @@ EXCEPTIONS = {
     "hemiola/steps/rows/messages.cc": "tested in a job: tests/steps/row_faults_test.cc",
     "hemiola/steps/second_opinions.cc": "tested in a job: tests/steps/audits_test.cc",
     "hemiola/steps/state_machine.cc": "tested in a job: tests/steps",
-    "hemiola/steps/sum_download.cc": "tested in a job: tests/steps",
     "hemiola/steps/sum_simd.cc": "tested in accumulator_test.cc",
     "hemiola/table/access/call_poster.cc": "needs other nodes: tests/tables/table_survival_test.cc",
     "hemiola/table/access/rotated_access.cc":

@@ -72,7 +72,13 @@ LastWork WorkNotes::read() const {
     if (at == 0) work.in_collective = note.in_collective != 0;
     const std::string name = item_name(note);
     if (name.empty()) continue;
-    work.items.push_back({name, {note.detail, ::strnlen(note.detail, sizeof note.detail)}});
+    std::string detail(note.detail, ::strnlen(note.detail, sizeof note.detail));
+    if (const std::string_view earlier(note.earlier, ::strnlen(note.earlier, sizeof note.earlier));
+        !earlier.empty()) {
+      detail += fmt::format("{}the device may still have been in {}", detail.empty() ? "" : "; ",
+                            earlier);
+    }
+    work.items.push_back({name, std::move(detail)});
   }
   return work;
 }
@@ -83,8 +89,12 @@ WorkReporter::WorkReporter(size_t worker, std::function<void()> on_first_advance
   if (notes && worker < kMaxNotes) note_ = notes + worker;
 }
 
-void WorkReporter::begin(WorkNote::Kind kind, uint64_t round, uint64_t index) {
+void WorkReporter::begin(WorkNote::Kind kind, uint64_t round, uint64_t index, bool overlaps) {
   if (!note_) return;
+  const std::string earlier = overlaps ? fmt::format("{}{}{}", item_name(*note_),
+                                                     *note_->detail ? ", with " : "", note_->detail)
+                                       : "";
+  note_->earlier[earlier.copy(note_->earlier, sizeof note_->earlier - 1)] = '\0';
   if (kind == WorkNote::Kind::micro_batch) note_->loop_end = 0;
   note_->round = round;
   note_->index = index;

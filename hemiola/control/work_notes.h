@@ -24,6 +24,7 @@ struct WorkNote {
   uint64_t round;          // the step of a micro-batch, or the loop of a block
   uint64_t index;
   char detail[1000];
+  char earlier[500];  // the name and detail of work that a device may not have finished
 };
 
 // The parent's side. If the memory cannot be created, fd() is -1 and there are no notes.
@@ -49,7 +50,8 @@ class WorkReporter {
   // `worker` is its index in this process.
   explicit WorkReporter(size_t worker, std::function<void()> on_first_advance = {});
 
-  void begin(WorkNote::Kind kind, uint64_t round = 0, uint64_t index = 0);
+  // If it `overlaps` the previous work, a failure may still be due to that.
+  void begin(WorkNote::Kind kind, uint64_t round = 0, uint64_t index = 0, bool overlaps = false);
   void describe(std::string_view detail);
   void set_loop_end(uint64_t position) {
     if (note_) note_->loop_end = position;

@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse to connect, with an error that names both versions.
-inline constexpr uint16_t kWireVersion = 52;
+inline constexpr uint16_t kWireVersion = 53;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 // If a link has carried no heartbeat for this long, any bytes that arrive stand in for one. This is
@@ -127,8 +127,8 @@ enum class Kind : uint16_t {
   summed_chunk = 0x0522,         // the total of a chunk over all nodes
   has_result = 0x0523,           // the node has the result of the step
   sums_ready = 0x0524,           // the other nodes of the machine may read the sender's sums
-  slice_ready = 0x0525,          // they may copy the sender's slice of the result
-  slice_copied = 0x0526,         // the answer to slice_ready
+  range_ready = 0x0525,          // they may copy the sender's next range of the result
+  ranges_taken = 0x0526,         // the sender has the whole result
   memory_address = 0x0527,       // where the sender's shared memory is
   memory_addresses = 0x0528,     // the same of all nodes, from the leader
   save_state = 0x0530,           // tells a node to offer its state to other nodes

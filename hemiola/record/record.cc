@@ -117,6 +117,9 @@ void StepTimes::add(const StepTimes& other, double factor) {
   batches += factor * other.batches;
   optimizer_steps += factor * other.optimizer_steps;
   optimizer_seconds += factor * other.optimizer_seconds;
+  adding_seconds += factor * other.adding_seconds;
+  copying_seconds += factor * other.copying_seconds;
+  checking_seconds += factor * other.checking_seconds;
   micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
   blocks += factor * other.blocks;
   stalls += factor * other.stalls;

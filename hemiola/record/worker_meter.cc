@@ -129,16 +129,16 @@ void WorkerMeter::sample_step(double seconds_per_example) {
   steps_per_sample_ *= 2;
 }
 
-void WorkerMeter::end_step(size_t examples, Instant now) {
+void WorkerMeter::end_step(size_t examples, Instant now, size_t count) {
   const std::lock_guard lock(mutex_);
   advance(now);
   if (activity_ != Activity::computing || examples == 0) return;
-  const auto count = static_cast<double>(examples);
-  open_.usage.examples += count;
-  ++open_.usage.steps;
-  sample_step(step_.computed.seconds() / count);
-  reading_.step_times.examples += count;
-  reading_.step_times.seconds += close_step(step_stalls_, count);
+  const auto size = static_cast<double>(examples);
+  open_.usage.examples += size;
+  open_.usage.steps += static_cast<double>(count);
+  sample_step(step_.computed.seconds() / size);
+  reading_.step_times.examples += size;
+  reading_.step_times.seconds += close_step(step_stalls_, size);
   follows_micro_batch_ = true;
 }
 
@@ -160,6 +160,11 @@ void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, 
 void WorkerMeter::count_block() {
   const std::lock_guard lock(mutex_);
   ++reading_.step_times.blocks;
+}
+
+void WorkerMeter::add_own_time(double StepTimes::* part, Duration time) {
+  const std::lock_guard lock(mutex_);
+  reading_.step_times.*part += time.seconds();
 }
 
 void WorkerMeter::forget_step() {

@@ -52,7 +52,8 @@ class WorkerMeter {
 
   // Ends a training step, which consists of the computing since the last end_step() or
   // forget_step(), or since the begin_micro_batch() that began a new batch.
-  void end_step(size_t examples, Instant now);
+  // It may stand for `count` micro-batches whose times overlap.
+  void end_step(size_t examples, Instant now, size_t count = 1);
   // A micro-batch counts as a step of its own. If `optimizer_steps` batches have ended since the
   // previous one, the computing in between is the optimizer's. `in_step` is the number of
   // micro-batches in the current batch, on all nodes.
@@ -60,6 +61,7 @@ class WorkerMeter {
   // Excludes the computing since the previous step, such as an evaluation, from the step times.
   void forget_step();
   void count_block();
+  void add_own_time(double StepTimes::* part, Duration time);
   Duration computed_in_step(Instant now);
 
   void add_row_reads(const ProcessUsage& reads);

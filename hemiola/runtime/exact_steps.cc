@@ -50,5 +50,8 @@ void ExactSteps::add_metrics(const std::vector<Metric>& metrics) {
   worker_->epochs.add_metrics(metrics);
 }
 void ExactSteps::end_epoch() { worker_->epochs.end_framework_epoch(); }
+void ExactSteps::add_own_time(OwnWork work, double seconds) {
+  worker_->meter.add_own_time(work, hemiola::seconds(seconds));
+}
 
 }  // namespace hemiola

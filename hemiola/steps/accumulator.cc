@@ -28,6 +28,14 @@ const float* dither_at(size_t phase, size_t block) {
   return &table[(phase + block * kBlockValues) & (table.size() - 1)];
 }
 
+void append(Chunk part, std::vector<Chunk>& parts) {
+  if (!parts.empty() && parts.back().first + parts.back().count == part.first) {
+    parts.back().count += part.count;
+  } else if (part.count > 0) {
+    parts.push_back(part);
+  }
+}
+
 // Of a block whose values have magnitudes that add up to `sum` units of 2^unit.
 uint8_t mean_magnitude(uint64_t sum, int unit) {
   constexpr int kLog2OfValues = std::countr_zero(kBlockValues);
@@ -150,10 +158,18 @@ void Accumulator::release_result() {
     arena_->release(result_offset({}), bytes);
 }
 
-bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {
-  bool any = false;
-  for_each_sum_in(chunk, outcome, [&](size_t, Chunk part) { any |= part.count > 0; });
-  return any;
+std::vector<Chunk> Accumulator::results_in(Chunk chunk, const StepOutcome& outcome) const {
+  std::vector<Chunk> parts;
+  for_each_sum_in(chunk, outcome, [&](size_t, Chunk part) { append(part, parts); });
+  return parts;
+}
+
+std::vector<Chunk> Accumulator::own_sums_in(Chunk chunk, const StepOutcome& outcome) const {
+  std::vector<Chunk> parts;
+  for_each_sum_in(chunk, outcome, [&](size_t tensor, Chunk part) {
+    if (has_sum_[tensor]) append(part, parts);
+  });
+  return parts;
 }
 
 void Accumulator::zero_missing_sums(const StepOutcome& outcome) {
@@ -335,10 +351,13 @@ bool Accumulator::take_result(Chunk chunk, const Bytes& message, const StepOutco
 
 void Accumulator::copy_result(const MappedSegment& from, Chunk chunk) {
   std::memcpy(result(chunk).data(), from.get() + result_offset(chunk), chunk.count * sizeof(float));
+}
+
+void Accumulator::copy_magnitudes(const MappedSegment& from, Chunk chunk) {
   for_each_tensor_in(chunk, [&](size_t tensor, Chunk part) {
     if (!grid_.covers(tensor)) return;
     const size_t first = grid_.first_block(tensor) + (part.first - starts_[tensor]) / kBlockValues;
-    std::memcpy(magnitudes() + first, from.get() + magnitudes_offset() + first,
+    std::memcpy(&magnitudes()[first], from.get() + magnitudes_offset() + first,
                 blocks_for(part.count));
   });
 }

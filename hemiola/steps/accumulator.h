@@ -52,11 +52,14 @@ class Accumulator {
                             const OpenStep& open, uint32_t index, uint32_t terms);
   // In place of add(), a device may write the sums of the tensors that are marked.
   std::span<std::byte> sums() const { return {segment_.get(), size() * bytes_per_value()}; }
+  std::span<std::byte> sums(Chunk chunk) const {
+    return sums().subspan(chunk.first * bytes_per_value(), chunk.count * bytes_per_value());
+  }
   void mark_summed(size_t tensor) { has_sum_[tensor] = true; }
   // Does not touch the values, because the next add() overwrites them.
   void clear();
   // REQUIRES: it has the whole result of that step.
-  void commit(const StepOutcome& outcome) { grid_.commit({magnitudes(), grid_.blocks()}, outcome); }
+  void commit(const StepOutcome& outcome) { grid_.commit(magnitudes(), outcome); }
   // Afterwards result() may still be read, but may hold zeros.
   void release_memory();
   // The same for a large result alone, unless it is in shared memory, whose pages are slow to get
@@ -68,14 +71,23 @@ class Accumulator {
     return {sums(), result(Chunk{0, size()})};
   }
 
-  // Whether any tensor that overlaps the chunk has a sum in this step.
-  bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
+  // The longest parts of the chunk whose tensors have a sum in this step: on any node, and here.
+  std::vector<Chunk> results_in(Chunk chunk, const StepOutcome& outcome) const;
+  std::vector<Chunk> own_sums_in(Chunk chunk, const StepOutcome& outcome) const;
   // Zeroes the sums of the tensors to which only other nodes have contributed.
   void zero_missing_sums(const StepOutcome& outcome);
 
   MappedSegment segment() const { return segment_; }
   // Refers to a chunk's sums in the segment of any node.
   Bytes sums_in(MappedSegment segment, Chunk chunk) const;
+  std::shared_ptr<const float[]> results_of(const MappedSegment& segment) const {
+    return {segment, reinterpret_cast<const float*>(segment.get() + result_offset({}))};
+  }
+  // For each block of the grid, the mean magnitude of its total.
+  std::span<uint8_t> magnitudes() const {
+    return {reinterpret_cast<uint8_t*>(segment_.get() + magnitudes_offset()), grid_.blocks()};
+  }
+  void copy_magnitudes(const MappedSegment& from, Chunk chunk);
 
   // Several threads may call the next four at once, for different chunks. `terms` are sums of the
   // chunk as sums_in() returns them.
@@ -117,11 +129,7 @@ class Accumulator {
     constexpr size_t kCacheLine = 64;
     return (sums().size() + kCacheLine - 1) / kCacheLine * kCacheLine + chunk.first * sizeof(float);
   }
-  // They follow the result: for each block of the grid, the mean magnitude of its total.
   size_t magnitudes_offset() const { return result_offset({size(), 0}); }
-  uint8_t* magnitudes() const {
-    return reinterpret_cast<uint8_t*>(segment_.get() + magnitudes_offset());
-  }
   // Calls visit(tensor, the part of the chunk that belongs to it).
   template <class Visit>
   void for_each_tensor_in(Chunk chunk, const Visit& visit) const;

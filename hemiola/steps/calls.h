@@ -98,6 +98,7 @@ struct NextMicroBatch : StepCall {
   std::shared_ptr<const CommittedStep> committed;
   bool is_next_committed = false;  // out: so the program need not hash its model for that step
   bool is_audit = false;           // out: AnswerAudit follows instead of a claim
+  bool only_if_leased = false;     // then it does not wait, and may return nothing
 };
 
 // It has no effect if the request came in an earlier generation.
@@ -112,11 +113,12 @@ struct AnswerAudit : StepCall {
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in: the step and the micro-batch; out: whether it is accepted
+  // The device may still be computing. Unless the micro-batch is leased, the call has no effect.
+  bool only_if_leased = false;
 };
 
 struct ReportMicroBatch : StepCall {
   ReportMicroBatch() : StepCall(Op::report) {}
-  MicroBatchReport report;
 };
 
 // Reads rows as they are at the start of `step`. If the job is past that step, so that nothing

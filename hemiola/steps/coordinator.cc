@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 
 namespace hemiola::steps {
@@ -84,6 +85,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       break;
     case Kind::micro_batches_added:
       for (MicroBatchReport& report : decode<MicroBatchesAdded>(message.body).reports) {
+        scheduler_.on_report(message.from, report.index, now);
         add_report(message.from, std::move(report));
         ++sample_.nodes[message.from.value].micro_batches;
       }
@@ -142,6 +144,7 @@ void Coordinator::resume(Instant now, Outbox& out) {
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
+    enqueued_.insert_range(entry.second.enqueued);
   }
   barrier_.open_step(open_.step);
   resume_planning(out);
@@ -228,10 +231,12 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
 
 void Coordinator::open_scheduler(Instant now) {
   std::vector<bool> accepted(barrier_.position()->micro_batches);
-  for (const auto& [index, report] : reports_) {
+  const auto accept = [&](uint32_t index) {
     require_well_formed(index < accepted.size());
     accepted[index] = true;
-  }
+  };
+  std::ranges::for_each(std::views::keys(reports_), accept);
+  std::ranges::for_each(enqueued_, accept);
   scheduler_.open(open_.step, std::move(accepted), now);
 }
 
@@ -250,6 +255,7 @@ void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
   require_well_formed(report.largest.size() == tensors || (report.largest.size() == tensors + 1 &&
                                                            report.largest.back() == kNotFinite));
   const uint32_t index = report.index;
+  enqueued_.erase(index);
   reports_[index] = {std::move(report), sender};
 }
 

@@ -119,6 +119,7 @@ class Coordinator {
   std::optional<Audit> audit_;
   std::set<NodeId> idle_after_audit_;       // the others had begun the step before it
   std::map<uint32_t, SentReport> reports_;  // by micro-batch
+  std::set<uint32_t> enqueued_;             // further ones in sums, according to the statuses
   std::optional<StepOutcome> outcome_;      // set during the all-reduce
   uint32_t nodes_with_result_ = 0;
 };

@@ -1,7 +1,8 @@
 // A node's progress through an Assignment.
 //
 // With hundreds of nodes and short micro-batches, the leader could not answer a claim for each, so
-// it leases several at once. The claim of the last one only asks for more work.
+// it leases several at once. A node that runs ahead of its device gets its whole share. The claim
+// of the last one only asks for more work.
 //
 // If the leader revokes the lease, the node gives back the micro-batches that it has not begun. The
 // event loop does this, so a stalled program does not hold up the step.
@@ -26,11 +27,13 @@ class Lease {
   explicit Lease(Assignment assignment)
       : unfinished_(assignment.leased.begin(), assignment.leased.end()),
         upcoming_(std::move(assignment.upcoming)),
-        is_granted_(!unfinished_.empty()) {
+        is_granted_(assignment.is_lease) {
     unfinished_.push_back(assignment.index);
   }
 
   bool is_active() const { return !unfinished_.empty(); }
+  // Whether no other node can get the current micro-batch.
+  bool is_granted() const { return is_granted_; }
   // Whether the current micro-batch needs no claim.
   bool covers_current() const { return unfinished_.size() > 1; }
 

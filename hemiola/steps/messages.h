@@ -1,4 +1,4 @@
-// The messages of exact and local steps, except those in chunked_sum.h, machines.h,
+// The messages of exact and local steps, except the values of sums, and those in machines.h,
 // result_digest.h and rows/. They travel over reliable streams. Checkpoints have
 // OpenStep and StepOutcome too, so their fields must not change. A NodeId here is
 // a rank. decode() throws Error for a malformed body.
@@ -75,10 +75,11 @@ struct StepStatus {
   bool is_newcomer = false;        // see ResultDigest
   uint32_t late_steps = 0;         // for how many more it may be late
   RowStatus rows = {};
+  std::vector<uint32_t> enqueued = {};  // further ones in its sum, whose reports will follow
 
   auto fields() {
     return std::tie(has_model, open, added, planning, micro_batch_seconds, needs_audit,
-                    has_offered_state, knows_job, is_newcomer, late_steps, rows);
+                    has_offered_state, knows_job, is_newcomer, late_steps, rows, enqueued);
   }
 };
 
@@ -152,10 +153,11 @@ struct StepsFailed {
 struct Assignment {
   uint32_t index = 0;
   // The micro-batches that are planned for this node later, so that it can prefetch their data.
-  std::vector<UpcomingMicroBatch> upcoming;
+  std::vector<UpcomingMicroBatch> upcoming = {};
   std::vector<uint32_t> leased = {};
+  bool is_lease = false;  // then no other node gets `index` either, and its Claim needs no answer
 
-  auto fields() { return std::tie(index, upcoming, leased); }
+  auto fields() { return std::tie(index, upcoming, leased, is_lease); }
 };
 
 // Kind::audit_request, leader -> node: compute this micro-batch of the open step before any other,
@@ -185,9 +187,10 @@ struct Claim {
   // There are none if this one is from an earlier assignment.
   uint32_t computed = 0;
   Duration spent = {};
-  bool accepted = false;  // in the answer
+  bool runs_ahead = false;  // of a device, so that it would lose time by waiting for an answer
+  bool accepted = false;    // in the answer
 
-  auto fields() { return std::tie(step, index, ends_lease, computed, spent, accepted); }
+  auto fields() { return std::tie(step, index, ends_lease, computed, spent, runs_ahead, accepted); }
 };
 
 // Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. The message has all
@@ -202,6 +205,14 @@ struct StepOutcome {
   auto fields() {
     return std::tie(micro_batches, totals.examples, totals.weight, totals.values, largest, pause);
   }
+};
+
+// Kind::sums_ready, node -> its neighbours (machine_sum.h).
+struct SumsReady {
+  bool contributes = false;
+  uint32_t ranges = 0;
+
+  auto fields() { return std::tie(contributes, ranges); }
 };
 
 // Kind::local_step_begun, node -> leader.

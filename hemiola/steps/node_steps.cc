@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <bit>
-#include <limits>
+#include <utility>
 
-#include "hemiola/device_sum.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/check.h"
 
 namespace hemiola {
 
@@ -17,28 +17,77 @@ std::span<const float> DeviceSum::dither() { return steps::dither_table(); }
 
 namespace hemiola::steps {
 
-const MicroBatchReport& NodeSteps::add(uint32_t index, uint32_t micro_batches,
-                                       const Contribution& what,
-                                       std::vector<RowGradient> row_gradients) {
-  if (!added.empty() && what.device != device) {
+void NodeSteps::add(uint32_t index, uint32_t micro_batches, const Contribution& what,
+                    std::shared_ptr<MicroBatchSummary> summary,
+                    std::vector<RowGradient> row_gradients) {
+  if (has_sum() && what.device != device) {
     throw Error("a worker's contributions to one step must all have the same `device`");
   }
   device = what.device;
-  const double weight = what.weight_in_mean();
-  MicroBatchReport& report = added.emplace_back(
-      index, what.examples, weight, what.values,
-      device ? add_on_device(what, weight, index, micro_batches)
-             : accumulator.add(what.tensors, weight, open, index, micro_batches));
-  if (!rows) return report;
-  if (weight == 0) row_gradients.clear();
-  for (RowGradient& gradient : row_gradients) {
-    gradient.scale(static_cast<float>(weight));
+  if (device) {
+    const bool keeps =
+        options.tuning.sabotage == Sabotage::repeats_onto_old_sum && open.repeats > 0;
+    if (!has_sum() && !keeps) device->begin(units(micro_batches));
+    device->add(dither_phases(index));
+    enqueued.push_back({index, what.examples, std::move(summary)});
+  } else {
+    const double weight = what.weight_in_mean();
+    added.emplace_back(index, what.examples, weight, what.values,
+                       accumulator.add(what.tensors, weight, open, index, micro_batches));
+  }
+  if (rows) add_rows(std::move(row_gradients));
+}
+
+void NodeSteps::add_rows(std::vector<RowGradient> gradients) {
+  collect_finished();
+  HEMIOLA_CHECK(enqueued.empty());
+  MicroBatchReport& report = added.back();
+  if (report.weight == 0) gradients.clear();
+  for (RowGradient& gradient : gradients) {
+    gradient.scale(static_cast<float>(report.weight));
     report.row_bytes += gradient.keys.size() * sizeof(Key) + gradient.values.size() * sizeof(float);
   }
-  if (!std::ranges::all_of(row_gradients, &RowGradient::is_finite))
+  if (!std::ranges::all_of(gradients, &RowGradient::is_finite))
     report.largest.push_back(kNotFinite);
-  added_rows.push_back({index, std::move(row_gradients)});
-  return report;
+  added_rows.push_back({report.index, std::move(gradients)});
+}
+
+void NodeSteps::collect_finished() {
+  for (; !enqueued.empty(); enqueued.pop_front()) {
+    const auto& [index, examples, summary] = enqueued.front();
+    const MicroBatchSummary::Numbers* const numbers = summary->poll();
+    if (!numbers) return;
+    HEMIOLA_CHECK(numbers->largest.size() == options.tensors.size());
+    const double weight = numbers->weight < 0 ? static_cast<double>(examples) : numbers->weight;
+    std::vector<Exponent> largest(options.tensors.size(), kUnused);
+    for (size_t t = 0; t < largest.size(); ++t) {
+      const float factor = options.tensors[t].averaged ? static_cast<float>(weight) : 1;
+      if (numbers->largest[t] < 0 || factor == 0) continue;
+      // Rounding is monotonic, so the largest value also gives the largest product.
+      const auto bits = std::bit_cast<uint32_t>(numbers->largest[t] * factor);
+      largest[t] = static_cast<Exponent>(bits >> 23 & 0xff);
+      accumulator.mark_summed(t);
+    }
+    added.emplace_back(index, examples, weight, numbers->values, std::move(largest));
+  }
+}
+
+void NodeSteps::clear_sum() {
+  accumulator.clear();
+  added.clear();
+  added_rows.clear();
+  enqueued.clear();
+  uncommitted.reset();
+}
+
+ResultPlace NodeSteps::place_of_result(const StepOutcome& outcome, bool is_alone) const {
+  if (!device || late_steps > 0) return ResultPlace::host;
+  if (has_sum() && (is_alone || options.tuning.sabotage == Sabotage::never_downloads))
+    return ResultPlace::device_sums;
+  for (size_t t = 0; t < outcome.largest.size(); ++t) {
+    if (outcome.largest[t] != kUnused && !device->takes_result(t)) return ResultPlace::host;
+  }
+  return ResultPlace::device_results;
 }
 
 float* NodeSteps::copy_of_result() {
@@ -62,32 +111,31 @@ void NodeSteps::forget_steps_before(uint64_t step) {
   }
 }
 
-std::vector<Exponent> NodeSteps::add_on_device(const Contribution& what, double weight,
-                                               uint32_t index, uint32_t terms) {
-  std::vector<Exponent> largest(what.tensors.size(), kUnused);
-  std::vector<DeviceSum::Factors> factors(what.tensors.size());
-  for (size_t t = 0; t < factors.size(); ++t) {
-    if (what.tensors[t].empty()) continue;
-    factors[t].weight = options.tensors[t].averaged ? static_cast<float>(weight) : 1;
-    if (factors[t].weight == 0) continue;
-    // Rounding is monotonic, so the largest value also gives the largest product.
-    const auto bits = std::bit_cast<uint32_t>(what.tensors[t][0] * factors[t].weight);
-    largest[t] = static_cast<Exponent>(bits >> 23 & 0xff);
-    if (largest[t] == kNotFinite) {
-      factors[t].scale = std::numeric_limits<float>::quiet_NaN();
-    } else if (accumulator.grid().covers(t)) {
-      const RoundingGrid::Units units = accumulator.grid().units(t, open, terms);
-      for (size_t block = 0; block < blocks_for(options.tensors[t].size); ++block)
-        factors[t].block_scales.push_back(power_of_two(-units.of_terms(block)));
-      factors[t].phase = dither_phase(open.step, index, t);
+DeviceSum::Units NodeSteps::units(uint32_t terms) const {
+  const RoundingGrid& grid = accumulator.grid();
+  DeviceSum::Units units{.scales = std::vector<float>(options.tensors.size(), 1),
+                         .exponents = std::vector<int8_t>(grid.blocks()),
+                         .phases_of_total = dither_phases(kDitherOfResult)};
+  for (size_t t = 0; t < options.tensors.size(); ++t) {
+    if (grid.covers(t)) {
+      const RoundingGrid::Units of_tensor = grid.units(t, open, terms);
+      const auto exponents = std::span(units.exponents)
+                                 .subspan(grid.first_block(t), blocks_for(options.tensors[t].size));
+      for (size_t block = 0; block < exponents.size(); ++block)
+        exponents[block] = static_cast<int8_t>(of_tensor.of_terms(block));
+      units.offset_of_total = of_tensor.total_offset;
     } else if (options.precision == SumPrecision::fixed64) {
-      factors[t].scale = static_cast<float>(1 / open.ranges[t].unit(terms));
+      units.scales[t] = static_cast<float>(1 / open.ranges[t].unit(terms));
     }
-    accumulator.mark_summed(t);
   }
-  const bool keeps = options.tuning.sabotage == Sabotage::repeats_onto_old_sum && open.repeats > 0;
-  device->add(factors, added.empty() && !keeps);
-  return largest;
+  return units;
+}
+
+std::vector<uint32_t> NodeSteps::dither_phases(uint32_t micro_batch) const {
+  std::vector<uint32_t> phases(accumulator.is_compressed() ? options.tensors.size() : 0);
+  for (size_t t = 0; t < phases.size(); ++t)
+    phases[t] = static_cast<uint32_t>(dither_phase(open.step, micro_batch, t));
+  return phases;
 }
 
 }  // namespace hemiola::steps

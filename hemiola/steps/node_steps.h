@@ -8,11 +8,13 @@
 //   node is late, that is a copy.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <vector>
 
 #include "hemiola/core/conviction.h"
+#include "hemiola/device_sum.h"
 #include "hemiola/steps/accumulator.h"
 #include "hemiola/steps/calls.h"
 #include "hemiola/steps/options.h"
@@ -26,6 +28,13 @@ struct AddedRows {
   std::vector<RowGradient> gradients;  // times its weight
 };
 
+// A micro-batch that a device will add to its sum as soon as it has computed it.
+struct Enqueued {
+  uint32_t index = 0;
+  uint64_t examples = 0;
+  std::shared_ptr<MicroBatchSummary> summary;
+};
+
 struct NodeSteps {
   NodeSteps(Options its_options, Host its_host)
       : options(std::move(its_options)),
@@ -36,8 +45,14 @@ struct NodeSteps {
   }
   NodeSteps(const NodeSteps&) = delete;
 
-  const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what,
-                              std::vector<RowGradient> row_gradients);
+  // `summary` is set if `what` has a device. If the job has tables, it must have arrived.
+  void add(uint32_t index, uint32_t micro_batches, const Contribution& what,
+           std::shared_ptr<MicroBatchSummary> summary, std::vector<RowGradient> row_gradients);
+  void collect_finished();  // moves them from `enqueued` to `added`
+  bool has_sum() const { return !added.empty() || !enqueued.empty(); }
+  void clear_sum();
+  // Where the result of the open step, whose sum begins, is to be.
+  ResultPlace place_of_result(const StepOutcome& outcome, bool is_alone) const;
   // Where the open step's result is to be copied, or null unless the node is late.
   float* copy_of_result();
   void commit(const OpenStep& next);  // REQUIRES: `uncommitted` is set
@@ -71,7 +86,8 @@ struct NodeSteps {
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
   std::vector<AddedRows> added_rows;    // the same, if the job has tables
-  std::shared_ptr<DeviceSum> device;    // has the sum of `added` instead, if it is set
+  std::deque<Enqueued> enqueued;        // further ones
+  std::shared_ptr<DeviceSum> device;    // of the last contribution; if set, it has the sum instead
   bool waits_for_device = false;        // for the hang detector
   // Set while the accumulator has the whole result of the open step.
   std::optional<StepOutcome> uncommitted;
@@ -84,8 +100,9 @@ struct NodeSteps {
   std::map<uint64_t, Share> shares;
 
  private:
-  std::vector<Exponent> add_on_device(const Contribution& what, double weight, uint32_t index,
-                                      uint32_t terms);
+  DeviceSum::Units units(uint32_t terms) const;
+  std::vector<uint32_t> dither_phases(uint32_t micro_batch) const;
+  void add_rows(std::vector<RowGradient> gradients);
 
   // By step. They stay mapped, because a program may keep views of a result.
   std::map<uint64_t, Arena<float>> copies_, released_copies_;

@@ -32,17 +32,20 @@ enum class Sabotage : uint8_t {
   overwrites_results,    // a late program finds the latest result instead of that of its step
   skips_late_audit,      // a member that has caught up gets work at once
   // With sums on a device:
-  repeats_onto_old_sum,  // the sum is not cleared when a step is repeated
-  sums_before_download,  // the all-reduce does not wait for the download
-  reuses_download,       // a download of an earlier generation stands in for a new one
-  overlaps_downloads,    // a new download does not wait for that of an earlier generation
-  hides_hung_device,     // a node that waits for its device does not count as holding up the job
-  never_downloads,       // a node keeps its sum on the device although it is not alone
+  repeats_onto_old_sum,    // the sum is not cleared when a step is repeated
+  forgets_enqueued,        // like forgets_added, for those that the device has not finished
+  reports_only_in_calls,   // what a device has finished is reported only by the program's next call
+  claims_at_launch,        // a node asks for more work before its device has finished its lease
+  sums_before_download,    // the all-reduce does not wait for the download
+  overlaps_copies,         // it does not wait for the copies of an earlier generation
+  finishes_before_copies,  // a node reports its result while that is being copied
+  hides_hung_device,       // a node that waits for its device does not count as holding up the job
+  never_downloads,         // a node keeps its sum on the device although it is not alone
   // In the all-reduce:
   keeps_stale_sums,         // a tensor that a node has not used keeps the sum of an earlier step
   ignores_late_neighbours,  // a delegate does not wait until its neighbours' sums are ready
-  offers_slice_early,       // neighbours copy a slice that is not complete
-  finishes_before_readers,  // a node does not wait until its slice has been copied
+  offers_range_early,       // neighbours copy a range that is not complete
+  finishes_before_readers,  // a node does not wait until its ranges have been copied
   hides_failed_mapping,     // a node that cannot read a neighbour's memory stays in its machine
   // With tables:
   answers_early,               // a holder answers a read before it has applied the previous step

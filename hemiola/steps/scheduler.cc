@@ -100,6 +100,7 @@ bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now
   const uint64_t step = claim.step;
   const uint32_t index = claim.index;
   Node& node = nodes_[claimant.value];
+  node.runs_ahead = claim.runs_ahead;
   bool may_be_unassigned = true;
   // A node may also claim a micro-batch that is not its current task, because it was assigned
   // before the membership changed.
@@ -108,7 +109,7 @@ bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now
     if (claim.computed > 0) measure(node, claim, now - task.assigned_at, now);
     node.is_idle = step == step_;
     node.may_have_old_task = false;
-    if (!task.leased.empty()) return true;
+    if (task.is_lease) return true;
     may_be_unassigned = task.is_measurement;
   }
   if (step == step_ && may_be_unassigned) {
@@ -120,16 +121,25 @@ bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now
 }
 
 void MicroBatchScheduler::measure(Node& node, const Claim& claim, Duration took, Instant now) {
-  node.speed.add(claim.spent.seconds() / claim.computed, now);
+  node.speed.add(claim.spent.seconds() / claim.computed, now, claim.computed);
   default_seconds_ = node.speed.seconds();
   const double round_trip = std::max((took - claim.spent).seconds(), 1e-9);
   if (node.may_have_old_task) return;
   if (node.round_trip == 0 || round_trip < node.round_trip) node.round_trip = round_trip;
 }
 
+void MicroBatchScheduler::on_report(NodeId id, uint32_t index, Instant now) {
+  Node& node = nodes_[id.value];
+  if (!node.runs_ahead || !node.task) return;
+  Task& task = *node.task;
+  if (task.finished == task.leased.size() || task.leased[task.finished] != index) return;
+  ++task.finished;
+  task.since = now;
+}
+
 void MicroBatchScheduler::on_lease_returned(NodeId id, uint32_t count, Instant now) {
   Node& node = nodes_[id.value];
-  require_well_formed(node.task && node.task->is_revoked && count <= node.task->leased.size());
+  require_well_formed(node.task && node.task->is_revoked && count < node.task->unfinished());
   Task& task = *node.task;
   for (accepted_[task.index] = false; count > 0; --count) {
     node.share.push_front(std::exchange(task.index, task.leased.back()));
@@ -137,21 +147,22 @@ void MicroBatchScheduler::on_lease_returned(NodeId id, uint32_t count, Instant n
     task.leased.pop_back();
     accepted_[task.index] = false;
   }
+  task.is_lease = task.is_revoked = false;
+  if (node.runs_ahead) return;
   // When the node began the remaining micro-batch is not known. On average it is half way through.
-  const auto finished = static_cast<double>(task.leased.size());
-  const Duration for_finished = seconds((now - task.since).seconds() * finished / (finished + 0.5));
-  task = {task.step, task.index, task.assigned_at, task.since + for_finished};
+  task.finished = task.leased.size();
+  const auto finished = static_cast<double>(task.finished);
+  task.since = task.since + seconds((now - task.since).seconds() * finished / (finished + 0.5));
 }
 
 MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   Decisions decisions;
   for (Node& node : nodes_) {
     if (!node.is_idle || unassigned_ == 0) continue;
-    if (const auto until = defer_to_faster_nodes(node, now)) {
+    if (const auto until = defer_to_faster_nodes(node, 1, now)) {
       decisions.ask_again_by(*until);
     } else {
-      std::vector<uint32_t> leased = take_lease(node);
-      assign_task(node, std::move(leased), take_unassigned(node), now, decisions);
+      assign_from_shares(node, now, decisions);
     }
   }
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
@@ -163,8 +174,7 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
 
 Instant MicroBatchScheduler::expected_finish(const Node& node) const {
   HEMIOLA_CHECK(node.task);
-  return node.task->since +
-         seconds(node.round_trip + node.task->micro_batches() * seconds_of(node));
+  return node.task->since + seconds(node.round_trip + node.task->unfinished() * seconds_of(node));
 }
 
 // A node that is overdue by some time is expected to need that much time again. That also goes for
@@ -175,14 +185,15 @@ Duration MicroBatchScheduler::time_left(const Node& node, Instant now) const {
   return std::max(end - now, now - end);
 }
 
-std::optional<Instant> MicroBatchScheduler::defer_to_faster_nodes(const Node& node,
+std::optional<Instant> MicroBatchScheduler::defer_to_faster_nodes(const Node& node, size_t count,
                                                                   Instant now) const {
   if (node.speed.seconds() == 0) return std::nullopt;
-  const double own = node.speed.seconds() + node.delay();
-  double micro_batches = 0, fastest = own;
+  const double first = node.speed.seconds() + node.delay();
+  const double own = first + static_cast<double>(count - 1) * node.speed.seconds();
+  double micro_batches = 0, fastest = first;
   for (const Node& other : nodes_) {
     const double its = other.speed.seconds();
-    if (its == 0 || its + other.delay() >= own) continue;
+    if (its == 0 || its + other.delay() >= first) continue;
     const double spare = own - other.delay() - time_left(other, now).seconds();
     micro_batches += std::max(0.0, std::floor(spare / its));
     fastest = std::min(fastest, its);
@@ -207,17 +218,22 @@ uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
   return index;
 }
 
-std::vector<uint32_t> MicroBatchScheduler::take_lease(Node& node) {
-  if (node.may_have_old_task) return {};
+bool MicroBatchScheduler::extends_lease(const Node& node, size_t count, Instant now) const {
+  if (node.may_have_old_task || node.share.empty()) return false;
+  if (node.runs_ahead) return !defer_to_faster_nodes(node, count + 1, now);
   const double longest = std::max(seconds_per_assignment_, kRoundTripsPerLease * node.round_trip);
-  std::vector<uint32_t> leased;
-  // The `+ 2` counts the micro-batch that this iteration adds and the task's final micro-batch,
-  // which is not leased.
-  while (node.share.size() > 1 &&
-         static_cast<double>(leased.size() + 2) * node.speed.seconds() <= longest) {
-    leased.push_back(take_unassigned(node));
+  return static_cast<double>(count + 1) * node.speed.seconds() <= longest;
+}
+
+void MicroBatchScheduler::assign_from_shares(Node& node, Instant now, Decisions& decisions) {
+  Assignment assignment{.is_lease =
+                            node.runs_ahead && !node.may_have_old_task && !node.share.empty()};
+  assignment.index = take_unassigned(node);
+  while (extends_lease(node, assignment.leased.size() + 1, now)) {
+    assignment.leased.push_back(std::exchange(assignment.index, take_unassigned(node)));
+    assignment.is_lease = true;
   }
-  return leased;
+  assign_task(node, std::move(assignment), now, decisions);
 }
 
 // The duplicate is of the last open micro-batch, which is the likeliest to count.
@@ -236,7 +252,7 @@ void MicroBatchScheduler::measure_idle_nodes(Instant now, Decisions& decisions) 
       std::ranges::count_if(nodes_, [&](const Node& node) { return seconds_of(node) > step; }));
   for (Node& node : nodes_) {
     if (!is_unused(node) || !node.speed.is_due(step, slow_nodes, now)) continue;
-    assign_task(node, {}, static_cast<uint32_t>(accepted_.rend() - last - 1), now, decisions);
+    assign_task(node, {static_cast<uint32_t>(accepted_.rend() - last - 1)}, now, decisions);
     node.task->is_measurement = true;
   }
 }
@@ -263,7 +279,7 @@ void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
   auto helpers = std::ranges::count_if(nodes_, &Node::is_idle);
   std::vector<Node*> late;
   for (Node& node : nodes_) {
-    if (!node.task || node.task->leased.empty()) continue;
+    if (!node.task || !node.task->is_lease) continue;
     if (node.task->is_revoked) {
       --helpers;
     } else if (time_left(node, now) > needed) {
@@ -301,23 +317,22 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   const auto latest =
       std::ranges::max_element(forecasts, {}, [](auto& o) { return o.second.left; });
   if (latest->second.left > needed)
-    return assign_task(*fastest, {}, latest->first, now, decisions), true;
+    return assign_task(*fastest, {latest->first}, now, decisions), true;
   const auto next =
       std::ranges::min_element(forecasts, {}, [](auto& o) { return o.second.late_at; });
   decisions.ask_again = next->second.late_at;
   return false;
 }
 
-void MicroBatchScheduler::assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index,
-                                      Instant now, Decisions& decisions) {
+void MicroBatchScheduler::assign_task(Node& node, Assignment assignment, Instant now,
+                                      Decisions& decisions) {
   node.is_idle = false;
   node.has_had_work = true;
-  node.task = {step_, index, now, now, leased};
-  for (const uint32_t leased_index : leased) accepted_[leased_index] = true;
+  node.task = {step_, assignment.index, now, now, assignment.leased, 0, assignment.is_lease};
+  for (const uint32_t index : assignment.leased) accepted_[index] = true;
   // The task's final micro-batch is also withheld from other nodes, so that a step cannot end
   // during a lease.
-  if (!leased.empty()) accepted_[index] = true;
-  Assignment assignment{index, {}, std::move(leased)};
+  if (assignment.is_lease) accepted_[assignment.index] = true;
   auto& upcoming = assignment.upcoming;
   for (size_t i = 0; i < node.share.size() && upcoming.size() < kUpcoming; ++i) {
     upcoming.push_back({0, node.share[i]});

@@ -7,7 +7,8 @@
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would finish sooner.
 // When nothing is left to assign, an idle node duplicates a micro-batch whose node is expected to
 // need over 25 % longer to finish it. Only the first claim is granted. Leased micro-batches cannot
-// be duplicated, so their lease is revoked first.
+// be duplicated, so their lease is revoked first. A node that runs ahead of its device gets its
+// share as one lease, and keeps the one or two micro-batches that it has enqueued.
 //
 // A node that is too slow to get any work is measured on a duplicate (speed_estimate.h).
 #pragma once
@@ -42,6 +43,7 @@ class MicroBatchScheduler {
   void set_idle(NodeId node);
   // Returns true if the step is open and no other node has claimed or leased the micro-batch.
   bool claim(NodeId node, const Claim& claim, Instant now);
+  void on_report(NodeId node, uint32_t index, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
@@ -62,12 +64,14 @@ class MicroBatchScheduler {
     uint64_t step = 0;
     uint32_t index = 0;
     Instant assigned_at;
-    Instant since;  // the same; after a revocation, the estimated start of `index`
+    Instant since;  // when the first unfinished micro-batch began, as far as that is known
     std::vector<uint32_t> leased;
+    size_t finished = 0;          // of `leased`
+    bool is_lease = false;        // no other node gets any of them, nor `index`
     bool is_revoked = false;      // the lease was revoked, and the node has not answered yet
     bool is_measurement = false;  // `index` may still be in the share of another node
 
-    double micro_batches() const { return static_cast<double>(leased.size() + 1); }
+    double unfinished() const { return static_cast<double>(leased.size() - finished + 1); }
   };
   struct Node {
     bool is_idle = false;
@@ -76,6 +80,7 @@ class MicroBatchScheduler {
     // lease, because on finishing the old micro-batch it would count the first one of the lease as
     // finished.
     bool may_have_old_task = true;
+    bool runs_ahead = false;  // see Claim
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the indices [first, second)
@@ -97,18 +102,19 @@ class MicroBatchScheduler {
   void plan_next_step(uint32_t count);
   Instant expected_finish(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;
-  // If faster nodes would finish all unassigned micro-batches before this node finishes one,
-  // returns when to check that again.
-  std::optional<Instant> defer_to_faster_nodes(const Node& node, Instant now) const;
+  // If faster nodes would finish all unassigned micro-batches before this node finishes
+  // `count` of them, returns when to check that again.
+  std::optional<Instant> defer_to_faster_nodes(const Node& node, size_t count, Instant now) const;
   uint32_t take_unassigned(Node& node);
-  std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
+  bool extends_lease(const Node& node, size_t count,
+                     Instant now) const;  // of so many micro-batches
+  void assign_from_shares(Node& node, Instant now, Decisions& decisions);
   void measure_idle_nodes(Instant now, Decisions& decisions);
   Node* fastest_idle_node();
   Duration time_worth_helping(const Node& helper) const;  // with another node's task
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
-  void assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,
-                   Decisions& decisions);
+  void assign_task(Node& node, Assignment assignment, Instant now, Decisions& decisions);
   NodeId id_of(const Node& node) const {
     return NodeId{static_cast<uint32_t>(&node - nodes_.data())};
   }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cmath>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -27,8 +28,9 @@ class SpeedEstimate {
   // What the measurements until then have taken beyond the node's usual time.
   double warm_up_seconds() const { return warm_up_seconds_; }
 
-  // A single stall counts as at most kOutlier times the estimate.
-  void add(double seconds, Instant now) {
+  // `seconds` is the mean of `count` micro-batches. A single stall counts as at most kOutlier times
+  // the estimate.
+  void add(double seconds, Instant now, uint32_t count = 1) {
     constexpr double kSmoothing = 0.3, kOutlier = 3;
     seconds = std::max(seconds, 1e-9);
     const double outlier = std::exchange(outlier_, seconds > kOutlier * seconds_ ? seconds : 0);
@@ -39,7 +41,8 @@ class SpeedEstimate {
     } else if (outlier > 0 && outlier_ > 0) {
       seconds_ = std::min(seconds, outlier);
     } else {
-      seconds_ += kSmoothing * (std::min(seconds, kOutlier * seconds_) - seconds_);
+      seconds_ += (1 - std::pow(1 - kSmoothing, count)) *
+                  (std::min(seconds, kOutlier * seconds_) - seconds_);
     }
     measured_at_ = now;
     if (is_settled_) return;

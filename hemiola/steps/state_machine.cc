@@ -11,12 +11,11 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
     : steps_(steps),
       self_(self),
       is_alone_(members.size() == 1),
-      download_(steps),
       streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
       sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.host,
            steps.accumulator),
       failure_(steps.exclusion) {
-  steps.is_receiving_state = false;
+  steps.is_receiving_state = steps.waits_for_device = false;
   if (steps.rows) rows_.emplace(steps, self, static_cast<uint32_t>(members.size()));
   if (self == kLeader)
     coordinator_.emplace(steps.options, steps.accumulator, steps.usual_step, members,
@@ -32,17 +31,10 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (const auto* posted = std::get_if<CallPosted>(&event)) {
     call_ = static_cast<StepCall*>(posted->call);
   } else if (const auto* fired = std::get_if<TimerFired>(&event)) {
-    if (fired->tag == SumDownload::kTimerTag) {
-      if (download_.on_timer(now, out)) begin_all_reduce(now, out);
-    } else if (fired->tag == ChunkedSum::kTimerTag) {
-      sum_.on_timer(now, out);
-    } else if (fired->tag == RowExchange::kTimerTag) {
-      rows_->on_timer(now, out);
-    } else if (coordinator_) {
-      coordinator_->on_timer(now, out);
-    }
+    on_timer(fired->tag, now, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     if (std::holds_alternative<JobStarted>(*notice)) {
+      enqueued_at_ = now;
       sum_.start(out);
       send_status(out);
     }
@@ -60,8 +52,24 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (call_ && can_serve && serve(*call_, now, out)) {
     out.complete(*std::exchange(call_, nullptr));
   }
+  const Sabotage sabotage = steps_.options.tuning.sabotage;
+  if (sabotage != Sabotage::reports_only_in_calls || std::holds_alternative<CallPosted>(event))
+    report_micro_batches(now, out);
+  steps_.waits_for_device = sum_.waits_for_device() && sabotage != Sabotage::hides_hung_device;
   streams_.send_all(self_, first_send, out);
   if (arrived) streams_.acknowledge(arrived->envelope.from, false, out);
+}
+
+void StepStateMachine::on_timer(uint64_t tag, Instant now, Outbox& out) {
+  if (tag == kPollTimerTag) {
+    has_poll_timer_ = false;
+  } else if (tag == ChunkedSum::kTimerTag) {
+    sum_.on_timer(now, out);
+  } else if (tag == RowExchange::kTimerTag) {
+    rows_->on_timer(now, out);
+  } else if (coordinator_) {
+    coordinator_->on_timer(now, out);
+  }
 }
 
 void StepStateMachine::send_status(Outbox& out) {
@@ -76,7 +84,10 @@ void StepStateMachine::send_status(Outbox& out) {
                     steps_.is_newcomer,
                     steps_.late_steps};
   if (steps_.rows) status.rows = steps_.rows->status();
+  for (const Enqueued& one : steps_.enqueued) status.enqueued.push_back(one.index);
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
+  if (steps_.options.tuning.sabotage == Sabotage::forgets_enqueued) status.enqueued.clear();
+  reported_ = steps_.added.size();
   out.send(kLeader, Kind::step_status, encode(status));
 }
 
@@ -128,8 +139,8 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::sums_ready:
     case Kind::partial_sum:
     case Kind::summed_chunk:
-    case Kind::slice_ready:
-    case Kind::slice_copied:
+    case Kind::range_ready:
+    case Kind::ranges_taken:
       return sum_.on_message(message, now, out);
     case Kind::row_plan:
     case Kind::row_authors:
@@ -166,26 +177,21 @@ void StepStateMachine::on_open_step(OpenStep open, Instant now, Outbox& out) {
 }
 
 void StepStateMachine::clear_sum() {
-  steps_.accumulator.clear();
-  steps_.added.clear();
-  steps_.added_rows.clear();
-  steps_.uncommitted.reset();
+  steps_.clear_sum();
+  reported_ = 0;
 }
 
 void StepStateMachine::on_begin_sum(StepOutcome outcome, Instant now, Outbox& out) {
   require_well_formed(outcome.largest.size() == steps_.options.tensors.size());
   steps_.uncommitted.reset();
   assignment_.reset();
-  outcome_of_sum_ = std::move(outcome);
-  if (steps_.added.empty() || !steps_.device) {
-    begin_all_reduce(now, out);
-  } else if ((is_alone_ && !steps_.accumulator.is_compressed()) ||
-             steps_.options.tuning.sabotage == Sabotage::never_downloads) {
-    outcome_of_sum_.totals.is_on_device = true;
-    has_sum_ = true;
-  } else {
-    download_.begin(now, out);
+  outcome.totals.place = steps_.place_of_result(outcome, is_alone_);
+  for (size_t tensor = 0; tensor < outcome.largest.size(); ++tensor) {
+    if (outcome.largest[tensor] == kNotFinite) outcome.totals.not_finite.push_back(tensor);
   }
+  outcome_of_sum_ = std::move(outcome);
+  steps_.accumulator.keep_results_in(steps_.copy_of_result());
+  sum_.begin(outcome_of_sum_, steps_.open, {steps_.has_sum(), steps_.device}, now, out);
 }
 
 // The rows are summed as soon as their gradients are there, which may be during the all-reduce.
@@ -198,11 +204,6 @@ void StepStateMachine::report_result_if_complete(Outbox& out) {
            rows_ ? encode(steps_.rows->result_of(steps_.open.step)) : Bytes());
 }
 
-void StepStateMachine::begin_all_reduce(Instant now, Outbox& out) {
-  steps_.accumulator.keep_results_in(steps_.copy_of_result());
-  sum_.begin(outcome_of_sum_, steps_.open, !steps_.added.empty(), now, out);
-}
-
 void StepStateMachine::on_assignment(Assignment assignment, Instant now) {
   assigned_at_ = now;
   begun_ = 0;
@@ -212,15 +213,37 @@ void StepStateMachine::on_assignment(Assignment assignment, Instant now) {
 
 void StepStateMachine::on_lease_revoked(Outbox& out) {
   if (!lease_.is_active()) return;
-  send_reports(out);
   const bool keeps = steps_.options.tuning.sabotage == Sabotage::keeps_revoked_lease;
   const uint32_t count = keeps ? Lease(lease_).give_up() : lease_.give_up();
   out.send(kLeader, Kind::lease_returned, encode(LeaseReturned{count}));
 }
 
-void StepStateMachine::send_reports(Outbox& out) {
-  if (unreported_.reports.empty()) return;
-  out.send(kLeader, Kind::micro_batches_added, encode(std::exchange(unreported_, {})));
+void StepStateMachine::send_claim(Claim claim, Instant now, Outbox& out) {
+  claim.computed = std::exchange(begun_, 0);
+  claim.spent = now - assigned_at_;
+  if (claim.computed > 0)
+    steps_.speed.add(claim.spent.seconds() / claim.computed, now, claim.computed);
+  out.send(kLeader, Kind::claim, encode(claim));
+}
+
+// The micro-batches of a lease are reported together, except those of a device: its lease is long,
+// so the leader follows its progress. The claim goes first, because the last report may end the
+// attempt at the step to which the claim belongs.
+void StepStateMachine::report_micro_batches(Instant now, Outbox& out) {
+  if (is_adding_ || !knows_open_step_) return;
+  steps_.collect_finished();
+  const bool claims_at_launch = steps_.options.tuning.sabotage == Sabotage::claims_at_launch;
+  if (claim_after_device_ && (steps_.enqueued.empty() || claims_at_launch))
+    send_claim(*std::exchange(claim_after_device_, std::nullopt), now, out);
+  if (reported_ < steps_.added.size() && (steps_.device || !lease_.covers_current())) {
+    const auto news =
+        std::span(steps_.added).subspan(std::exchange(reported_, steps_.added.size()));
+    out.send(kLeader, Kind::micro_batches_added,
+             encode(MicroBatchesAdded{{news.begin(), news.end()}}));
+  }
+  // During a lease, the program's calls suffice. If it stalls, the lease is revoked.
+  if (!steps_.enqueued.empty() && !lease_.is_active() && !std::exchange(has_poll_timer_, true))
+    out.wake_at(StateMachineId::steps, next_poll(enqueued_at_, now), kPollTimerTag);
 }
 
 void StepStateMachine::on_plan(const LocalStepPlan& plan) {
@@ -271,14 +294,15 @@ bool StepStateMachine::serve(StepCall& call, Instant now, Outbox& out) {
       return rows_->serve(static_cast<ReadRows&>(call), out);
     case Op::report:
       if (rows_) rows_->send_gradients(steps_.added_rows.back(), out);
-      unreported_.reports.push_back(static_cast<ReportMicroBatch&>(call).report);
-      if (!lease_.covers_current()) send_reports(out);
+      is_adding_ = false;
+      enqueued_at_ = now;
       return true;
   }
   return true;
 }
 
 bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
+  if (call.only_if_leased && (!lease_.is_granted() || audit_)) return true;
   if (call.step < steps_.open.step) {
     require_well_formed(steps_.committed.contains(call.step));
     call.committed = steps_.committed.at(call.step);
@@ -291,7 +315,7 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
     return call.is_audit = true;
   }
   call.assignment = std::exchange(assignment_, std::nullopt);
-  if (call.assignment && is_alone_ && steps_.added.empty()) steps_.accumulator.release_result();
+  if (call.assignment && is_alone_ && !steps_.has_sum()) steps_.accumulator.release_result();
   begun_ += call.assignment.has_value();
   return call.assignment.has_value();
 }
@@ -351,21 +375,24 @@ bool StepStateMachine::serve_arrival(Arrive& call, Instant now, Outbox& out) {
 
 bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out) {
   Claim& claim = call.claim;
-  if (!has_claimed_ && lease_.finish_current()) {
+  if (call.only_if_leased && !lease_.is_granted()) return true;
+  if (has_claimed_) {
+    if (!claim_answer_) return false;
+    has_claimed_ = false;
+    claim = *std::exchange(claim_answer_, std::nullopt);
+  } else if (lease_.finish_current()) {
     claim.accepted = true;
     assignment_ = lease_.current();
-    return true;
-  }
-  if (!has_claimed_) {
+  } else {
     claim.accepted = claim.ends_lease = lease_.take_grant();
-    claim.computed = std::exchange(begun_, 0);
-    claim.spent = now - assigned_at_;
-    if (claim.computed > 0) steps_.speed.add(claim.spent.seconds() / claim.computed, now);
-    out.send(kLeader, Kind::claim, encode(claim));
-    if (claim.ends_lease) return true;
+    if (call.only_if_leased) {
+      claim_after_device_ = claim;
+    } else {
+      send_claim(claim, now, out);
+    }
+    has_claimed_ = !claim.accepted;
   }
-  has_claimed_ = !claim_answer_;
-  if (claim_answer_) claim = *std::exchange(claim_answer_, std::nullopt);
+  is_adding_ = claim.accepted;
   return !has_claimed_;
 }
 

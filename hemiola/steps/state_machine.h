@@ -5,11 +5,11 @@
 //      it micro-batches (scheduler.h).
 //   2. A slow node's micro-batch may also go to a second node, but a gradient cannot be removed
 //      from a sum. So a node *claims* a micro-batch from the leader before adding it to its
-//      accumulator, unless it has a lease (lease.h).
+//      accumulator, unless it has a lease (lease.h). Under a lease, a micro-batch is *enqueued* on
+//      a device at once, and reported when the device has finished it.
 //   3. When all are added, the leader waits for any audit (audit.h), has a NaN or an overflow
 //      confirmed (second_opinions.h), and checks the fixed-point ranges (fixed_point.h). The nodes
-//      then all-reduce their sums (chunked_sum.h), after fetching those on devices
-//      (sum_download.h).
+//      then all-reduce their sums (chunked_sum.h).
 //   4. When all nodes have the result, the leader *opens* the next step, which commits this one.
 //      Only then do the programs see the result.
 //
@@ -40,7 +40,6 @@
 #include "hemiola/steps/lease.h"
 #include "hemiola/steps/node_steps.h"
 #include "hemiola/steps/rows/exchange.h"
-#include "hemiola/steps/sum_download.h"
 
 namespace hemiola::steps {
 
@@ -57,16 +56,19 @@ class StepStateMachine : public StateMachine {
   }
 
  private:
+  static constexpr uint64_t kPollTimerTag = 0x100;
+
+  void on_timer(uint64_t tag, Instant now, Outbox& out);
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open, Instant now, Outbox& out);
   void clear_sum();
   void on_begin_sum(StepOutcome outcome, Instant now, Outbox& out);
-  void begin_all_reduce(Instant now, Outbox& out);
   void report_result_if_complete(Outbox& out);
   void on_assignment(Assignment assignment, Instant now);
   void on_lease_revoked(Outbox& out);
-  void send_reports(Outbox& out);
+  void send_claim(Claim claim, Instant now, Outbox& out);
+  void report_micro_batches(Instant now, Outbox& out);
   void on_plan(const LocalStepPlan& plan);
 
   // Each of these takes the call as far as is possible now, and returns whether it is complete.
@@ -84,7 +86,6 @@ class StepStateMachine : public StateMachine {
   NodeSteps& steps_;
   const NodeId self_;
   const bool is_alone_;
-  SumDownload download_;
   Streams streams_;
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;
@@ -99,8 +100,11 @@ class StepStateMachine : public StateMachine {
   std::vector<Duration> replays_;
   bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
   bool has_requested_share_ = false;  // the share of a local step was requested and has not come
-  // The micro-batches that were added under a lease. They are reported to the leader together.
-  MicroBatchesAdded unreported_;
+  bool is_adding_ = false;  // between an accepted claim and its report, the sum is the program's
+  size_t reported_ = 0;     // of NodeSteps::added
+  std::optional<Claim> claim_after_device_;  // it ends a lease, once nothing is enqueued
+  Instant enqueued_at_;                      // of the last micro-batch
+  bool has_poll_timer_ = false;
   std::optional<Instant> auditing_since_;  // the program is computing `audit_`
   // In the open step: it has answered an audit of all nodes, and has not been asked again.
   bool has_audited_ = false, has_passed_audit_ = false;

@@ -152,11 +152,21 @@ struct Contribution {
   // Any numbers, such as the loss. StepTotals has their weighted means. The first one is reported
   // as the training loss.
   std::vector<double> values = {};
-  // If set, this adds the values (device_sum.h), and each used entry of `tensors` is only their
-  // largest magnitude, or NaN if any is NaN. It must not be set while ExactSteps::is_audit().
+  // If set, this has the micro-batch (device_sum.h), and `tensors`, `weight` and `values` are
+  // ignored. It must not be set while ExactSteps::is_audit().
   std::shared_ptr<DeviceSum> device = nullptr;
 
   double weight_in_mean() const { return weight < 0 ? static_cast<double>(examples) : weight; }
+};
+
+// Where the result of a step is. It is on the host unless the node's last contribution had a
+// device.
+enum class ResultPlace : uint8_t {
+  host,
+  device_results,  // it has been uploaded
+  // The job has no other node, so the device's sums are the totals. A result is
+  // float(double(total) * (unit / weight)), without the weight unless it is `averaged`.
+  device_sums,
 };
 
 // The totals over all micro-batches of a step. `values` are weighted means. The totals of a local
@@ -166,13 +176,13 @@ struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;
   std::vector<double> values;
-  // The job's only node has summed on a device without sync.compress, so nothing was downloaded,
-  // and result() has no valid values. A result is sum * (1.0 / scale / weight), without the weight
-  // unless `averaged`.
-  bool is_on_device = false;
+  // On a device, result() only tells which tensors are used, and the program must fill those that
+  // are `not_finite` with NaN.
+  ResultPlace place = ResultPlace::host;
+  std::vector<size_t> not_finite = {};
 };
 
-// All tensors in order: as DeviceSum::begin_download() gets them, and as result() returns them.
+// All tensors in order: as DeviceSum::download() writes them, and as result() returns them.
 struct StepMemory {
   std::span<std::byte> sums;
   std::span<float> results;
@@ -182,6 +192,13 @@ struct StepMemory {
 struct UpcomingMicroBatch {
   uint32_t steps_ahead = 0;
   uint32_t index = 0;
+};
+
+// What a program does only because of Hemiola.
+enum class OwnWork : uint8_t {
+  adding,    // a micro-batch to the sum
+  copying,   // results or averaged values, to or from the model
+  checking,  // that the model is intact
 };
 
 // A worker's handle on the exact steps of its job. Run::exact_steps() makes it.
@@ -200,7 +217,8 @@ class ExactSteps {
   // committed: every worker that survives has the same result.
   Loop<uint32_t> micro_batches(uint32_t count);
   // Returns whether this contribution counts. It does not if another worker was faster with the
-  // same micro-batch. The memory may be used again as soon as the call returns.
+  // same micro-batch. The memory may be used again as soon as the call returns. A device may then
+  // still be computing this micro-batch, but no earlier one.
   bool contribute(const Contribution& contribution);
   // Whether the current micro-batch is computed only to compare the workers, and so will not count.
   bool is_audit() const;
@@ -234,6 +252,9 @@ class ExactSteps {
   // the next record, and does nothing inside Run::epochs(). The run's end reports the last record.
   void add_metrics(const std::vector<Metric>& metrics);
   void end_epoch();
+
+  // For the report, which otherwise counts all time outside of the engine's calls as computing.
+  void add_own_time(OwnWork work, double seconds);
 
  private:
   runtime::Worker* worker_;

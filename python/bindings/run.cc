@@ -212,20 +212,83 @@ struct SharedDeviceLink {
   std::shared_ptr<DeviceLink> link;
 };
 
+struct SharedSummary {
+  std::shared_ptr<DeviceLink::Summary> summary;
+};
+
+template <class Copy>
+std::vector<Copy> take_without_gil(CopyQueue<Copy>& queue) {
+  const nb::gil_scoped_release released;
+  return queue.take();
+}
+
+nb::list take_downloads(const SharedDeviceLink& self) {
+  nb::list requests;
+  for (const auto& [first, to] : take_without_gil(self.link->downloads)) {
+    nb::ndarray<nb::numpy, uint8_t> target(to.data(), {to.size()});
+    requests.append(nb::make_tuple(first, target.cast(nb::rv_policy::reference)));
+  }
+  return requests;
+}
+
+// The arrays are not marked as read-only, because PyTorch has no such tensors.
+nb::list take_uploads(const SharedDeviceLink& self) {
+  using Results = std::shared_ptr<const float[]>;
+  nb::list requests;
+  for (const auto& [first, count, results] : take_without_gil(self.link->uploads)) {
+    const nb::capsule owner(std::make_unique<Results>(results).release(), [](void* held) noexcept {
+      std::default_delete<Results>()(static_cast<Results*>(held));
+    });
+    nb::ndarray<nb::numpy, float> values(const_cast<float*>(results.get() + first), {count}, owner);
+    requests.append(
+        nb::make_tuple(first, reinterpret_cast<uintptr_t>(results.get()), values.cast()));
+  }
+  return requests;
+}
+
 void bind_device_link(nb::module_& m, nb::class_<PythonWorker>& worker) {
   using Link = const SharedDeviceLink&;
-  const nb::call_guard<nb::gil_scoped_release> without_gil;
+  nb::class_<SharedSummary>(m, "MicroBatchSummary")
+      .def("set", [](const SharedSummary& self, double weight, std::vector<double> values,
+                     nb::handle largest) {
+        self.summary->set({weight, std::move(values),
+                           std::vector(std::from_range, PythonArray<const float>(largest).all())});
+      });
   nb::class_<SharedDeviceLink>(m, "DeviceLink")
       .def(
-          "wait_for_request", [](Link self) { return self.link->wait_for_request(); }, without_gil)
-      .def("end_download", [](Link self) { self.link->end_download(); })
-      .def(
-          "wait_until_idle", [](Link self) { self.link->wait_until_idle(); }, without_gil)
-      .def("close", [](Link self) { self.link->close(); });
+          "make_summary",
+          [](Link self, uint64_t number) { return SharedSummary{self.link->make_summary(number)}; })
+      .def("take_results",
+           [](Link self, const std::vector<size_t>& tensors) { self.link->take_results(tensors); })
+      .def("take_downloads", take_downloads)
+      .def("take_uploads", take_uploads)
+      .def("end_download", [](Link self) { self.link->downloads.end_one(); })
+      .def("end_upload", [](Link self) { self.link->uploads.end_one(); })
+      .def("wait_until_idle",
+           [](Link self) {
+             const nb::gil_scoped_release released;
+             self.link->downloads.wait_until_idle();
+             self.link->uploads.wait_until_idle();
+           })
+      .def("close", [](Link self) {
+        self.link->downloads.close();
+        self.link->uploads.close();
+      });
   m.def("dither",
         [] { return nb::bytes(DeviceSum::dither().data(), DeviceSum::dither().size_bytes()); });
-  worker.def("device_link", [](Self self, nb::object add) {
-    return SharedDeviceLink{self.device_link(std::move(add))};
+  worker.def("device_link",
+             [](Self self, nb::object begin, nb::object add, nb::object wait, size_t tensors) {
+               return SharedDeviceLink{
+                   self.device_link(std::move(begin), std::move(add), std::move(wait), tensors)};
+             });
+  worker.def("place_of_result", [](Self self, size_t tensors) {
+    constexpr std::array kNames{"host", "device_results", "device_sums"};
+    return self.call([&](Run&) {
+      const StepTotals& totals = self.exact().totals();
+      std::vector<bool> used(tensors);
+      for (size_t t = 0; t < tensors; ++t) used[t] = !self.exact().result(t).empty();
+      return std::tuple(kNames.at(std::to_underlying(totals.place)), used, totals.not_finite);
+    });
   });
 }
 
@@ -285,9 +348,6 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker.def("erase_progress_bar", [](Self self) {
     self.call_for_effect([](Run& run) { run.events().erase_progress_bar(); });
   });
-  worker.def("is_on_device", [](Self self) {
-    return self.call([&](Run&) { return self.exact().totals().is_on_device; });
-  });
   worker.def("upcoming", [](Self self) {
     nb::list pairs;
     for (const auto& next : self.call([&](Run&) { return self.exact().upcoming(); })) {
@@ -297,6 +357,12 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   });
   worker.def("add_metrics", [](Self self, const NamedNumbers& pairs) {
     self.call_for_effect([&](Run&) { self.exact().add_metrics(metrics_of(pairs)); });
+  });
+  worker.def("add_own_time", [](Self self, const std::string& work, double seconds) {
+    const OwnWork kind = work == "adding"    ? OwnWork::adding
+                         : work == "copying" ? OwnWork::copying
+                                             : OwnWork::checking;
+    self.call_for_effect([&](Run&) { self.exact().add_own_time(kind, seconds); });
   });
   worker.def("end_epoch",
              [](Self self) { self.call_for_effect([&](Run&) { self.exact().end_epoch(); }); });

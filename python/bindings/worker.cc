@@ -218,24 +218,27 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
   call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });
 }
 
-std::shared_ptr<DeviceLink> PythonWorker::device_link(nb::object add) {
-  return std::make_shared<DeviceLink>(
-      [this, function = keep(std::move(add))](std::span<const DeviceSum::Factors> factors,
-                                              bool is_first) {
-        call_back([&] {
-          nb::list weights, scales;
-          nb::dict grids;
-          for (const auto& [weight, scale, block_scales, phase] : factors) {
-            const auto bytes = std::as_bytes(std::span(block_scales));
-            if (!bytes.empty())
-              grids[nb::int_(weights.size())] =
-                  nb::make_tuple(nb::bytes(bytes.data(), bytes.size()), phase);
-            weights.append(weight);
-            scales.append(scale);
-          }
-          function(weights, scales, grids, is_first);
-        });
-      });
+std::shared_ptr<DeviceLink> PythonWorker::device_link(nb::object begin, nb::object add,
+                                                      nb::object wait, size_t tensors) {
+  static constexpr auto copy_of = [](const auto& values) {
+    using Array = nb::ndarray<nb::numpy, const std::ranges::range_value_t<decltype(values)>>;
+    return Array(values.data(), {values.size()}).cast(nb::rv_policy::copy);
+  };
+  DeviceLink::Callbacks callbacks{
+      .begin =
+          [this, function = keep(std::move(begin))](const DeviceSum::Units& units) {
+            call_back([&] {
+              function(copy_of(units.scales), copy_of(units.exponents), units.offset_of_total,
+                       copy_of(units.phases_of_total));
+            });
+          },
+      .add =
+          [this, function = keep(std::move(add))](std::span<const uint32_t> phases) {
+            call_back([&] { function(copy_of(phases)); });
+          },
+      .wait = [this, function = keep(std::move(wait))](
+                  uint64_t summary) { call_back([&] { function(summary); }); }};
+  return std::make_shared<DeviceLink>(std::move(callbacks), tensors);
 }
 
 ExactSteps& PythonWorker::exact() {

@@ -149,9 +149,10 @@ class PythonWorker {
   // functions by name, and may lack any.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load,
                            const nb::dict& checks);
-  // `add` gets the lists of weights and of scales, and `is_first`. Close the link before this
-  // worker.
-  std::shared_ptr<DeviceLink> device_link(nb::object add);
+  // The functions are DeviceLink::Callbacks. `begin` gets the members of the units, and all vectors
+  // become NumPy arrays. Close the link before this worker.
+  std::shared_ptr<DeviceLink> device_link(nb::object begin, nb::object add, nb::object wait,
+                                          size_t tensors);
   // Throws Error before declare_exact_steps().
   ExactSteps& exact();
   // REQUIRES: a call of the engine is in progress.

@@ -130,6 +130,15 @@ def test_with_default_sums_two_gpus_agree_with_one_to_within_rounding_and_stage_
     assert all(node["pinned"] < 512 * 512 < node["down"] for node in results)
 
 
+@pytest.mark.parametrize("spare_mb, bytes_kept", [(1000, 4), (10, 0)])
+def test_results_are_uploaded_once_into_memory_that_a_node_can_do_without(spare_mb, bytes_kept):
+    for node in results_of("exchanges", spare_mb, nodes=2):
+        before, *_, last = node["costs"][1:]
+        assert node["weights"] == [-sum(range(32)) / 4]
+        assert last["kept"] - before["kept"] == pytest.approx(bytes_kept, abs=0.1)
+        assert (last["up"], last["pageable"]) == pytest.approx((4, 0), abs=0.01)
+
+
 @pytest.mark.parametrize("variant, copies", [("default", 1), ("control", 2)])
 def test_a_periodic_checkpoint_is_written_from_its_download_while_training_goes_on(variant, copies):
     [result] = results_of("periodic_checkpoint", variant, nodes=1,

@@ -32,6 +32,7 @@ struct Hardware {
   std::vector<std::string> settings = {};
   std::vector<sim::Fault> faults = {};  // if it has no crashes
   std::function<void(Instant, std::string_view)> on_log = {};
+  bool is_steady = false;  // all processors have the speed 1, and nothing stalls
 };
 
 class FaultyJob {
@@ -62,7 +63,7 @@ class FaultyJob {
     return *this;
   }
 
-  // In three jobs of four, some or all processes sum on devices whose downloads are late.
+  // In three jobs of four, some or all processes sum on devices that run behind their programs.
   FaultyJob& with_devices() {
     device_share_ = static_cast<double>(seed_ % 4) / 3;
     return *this;
@@ -150,6 +151,7 @@ class FaultyJob {
     return "the job has not finished: " + outcome.stuck_reason + outcome.over.reason;
   }
 
+  double now() const { return (world_->now() - Instant{}).seconds(); }
   const std::vector<std::string>& state_warnings() const { return state_warnings_; }
   const std::list<Process>& processes() const { return processes_; }
   const std::vector<Conviction>& convictions_in_summary() const { return convictions_; }
@@ -182,6 +184,8 @@ class FaultyJob {
     return "";
   }
 
+  bool is_steady() const { return hardware_ && hardware_->is_steady; }
+
   Config config() {
     std::vector<std::string> settings = {"cluster.max_nodes=" + std::to_string(kMaxNodes),
                                          "cluster.hang_limit_s=60"};
@@ -205,7 +209,8 @@ class FaultyJob {
                   convictions_ = end->summary->convictions;
                   other_bits_ = end->summary->other_bits;
                 },
-            .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
+            .faults = {.stall_chance = random_.chance(0.5) && !is_steady() ? 0.03 : 0,
+                       .stall_seconds = 0.2},
             .simulation = {.ns_per_example = 1e9 * kSecondsPerMicroBatch / kExamplesPerMicroBatch}};
   }
 
@@ -221,6 +226,7 @@ class FaultyJob {
     options.computer.spread = 0.3;
     for (uint32_t n = 0; n < kMaxNodes; ++n)
       options.computer.speeds.push_back(random_.uniform(0.2, 1));
+    if (is_steady()) options.computer = {};
     options.deadline = Instant{} + time_limit_;
     options.hashes_messages = false;
     options.membership_store = true;
@@ -277,8 +283,13 @@ class FaultyJob {
   Training training_of(const Process& process) const {
     Training training = training_;
     const uint64_t seed = mix(seed_, process.instance);
-    training.device_hangs = process.instance == hung_instance_;
-    if (training.device_hangs || Random(seed).chance(device_share_)) training.device_seed = seed;
+    DeviceTiming timing{seed, [this] { return now(); }};
+    if (process.instance == hung_instance_) {
+      timing.hangs_in_step = 2;
+      timing.hangs_in_copy = seed_ / nodes_ % 2 == 0;
+    }
+    if (process.instance == hung_instance_ || Random(seed).chance(device_share_))
+      training.device = timing;
     if (process.instance > nodes_ && longest_loading_ > 0)
       training.seconds_to_load = Random(mix(seed)).uniform(0, longest_loading_);
     if (is_awkward_) training.awkward.emplace(seed);
@@ -302,7 +313,7 @@ class FaultyJob {
                            .steps = {.chunk_values = 8,
                                      .window_bytes = 128,
                                      .time_between_assignments = time_between_assignments_,
-                                     .audit_budget = audit_budget_,
+                                     .audit_budget = is_steady() ? 0 : audit_budget_,
                                      .repair_budget = repair_budget_,
                                      .most_late_steps = most_late_steps_,
                                      .row_piece_bytes = 500,
@@ -322,6 +333,7 @@ class FaultyJob {
       const auto is_later = [&](const Process& other) {
         return other.id == process.id && other.instance > process.instance;
       };
+      if (process.instance == hung_instance_) return false;  // it cannot continue alone
       return process.id != except && process.seen.has_model && !process.error &&
              membership.rank_of(process.id) && membership.has(process.id, process.instance) &&
              world_->alive(process.id) && std::ranges::none_of(processes_, is_later);

@@ -197,11 +197,11 @@ TEST(StepFaults, Each_deliberate_defect_is_caught) {
   }
 }
 
-TEST(StepFaults, Each_defect_in_fetching_sums_from_devices_is_caught) {
+TEST(StepFaults, Each_defect_with_devices_is_caught) {
   const Observations expected = train_alone({});
   for (const Sabotage sabotage :
-       {Sabotage::repeats_onto_old_sum, Sabotage::sums_before_download, Sabotage::reuses_download,
-        Sabotage::overlaps_downloads, Sabotage::never_downloads}) {
+       {Sabotage::repeats_onto_old_sum, Sabotage::forgets_enqueued, Sabotage::sums_before_download,
+        Sabotage::finishes_before_copies, Sabotage::never_downloads}) {
     Tally tally;
     bool is_caught = false;
     for (uint64_t seed = 1; seed <= 1000 && !is_caught; ++seed) {
@@ -211,12 +211,11 @@ TEST(StepFaults, Each_defect_in_fetching_sums_from_devices_is_caught) {
   }
 }
 
-// Sabotage::finishes_before_readers needs a rare coincidence here, so chunked_sum_test.cc catches
-// it.
+// The other defects need rare coincidences here, so chunked_sum_test.cc catches them.
 TEST(StepFaults, Each_defect_in_sharing_memory_is_caught) {
   const Observations expected = train_alone({});
   for (const Sabotage sabotage : {Sabotage::keeps_stale_sums, Sabotage::ignores_late_neighbours,
-                                  Sabotage::offers_slice_early, Sabotage::hides_failed_mapping}) {
+                                  Sabotage::offers_range_early, Sabotage::hides_failed_mapping}) {
     Tally tally;
     bool is_caught = false;
     for (uint64_t seed = 1; seed <= 50 && !is_caught; ++seed) {

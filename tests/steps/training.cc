@@ -12,7 +12,6 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/unstable/core/hash.h"
-#include "tests/steps/simulated_device.h"
 
 namespace hemiola::test {
 namespace {
@@ -126,9 +125,10 @@ class Trainer {
       });
     }
     if (training.has_tables) tables_.emplace(run);
-    if (training.device_seed == 0) return;
-    device_ = std::make_shared<SimulatedDevice>(declaration().tensors, training.device_seed,
-                                                training.device_hangs);
+    if (!training.device) return;
+    device_ = std::make_shared<SimulatedDevice>(declaration().tensors, !training.compress.empty(),
+                                                *training.device,
+                                                [&run](double seconds) { run.spend(seconds); });
   }
 
   void train() {
@@ -235,7 +235,8 @@ class Trainer {
         .device = exact_.is_audit() ? nullptr : device_};
     const std::vector<float> wide = wide_gradient(step, index);
     if (!training_.compress.empty()) contribution.tensors.emplace_back(wide);
-    if (contribution.device) device_->take(contribution);
+    if (contribution.device && device_->launch(contribution) > 2)
+      seen_.violation = "more than two micro-batches are in flight";
     const bool is_audit = exact_.is_audit();
     const bool counted = exact_.contribute(contribution);
     // Only a micro-batch that has come too late may read initial values in place of its step's.
@@ -251,8 +252,9 @@ class Trainer {
 
   std::vector<float> result(Tensor tensor) const {
     const auto values = exact_.result(tensor);
-    if (values.empty() || !exact_.totals().is_on_device) return {values.begin(), values.end()};
-    return device_->result(tensor, exact_.totals().weight);
+    if (values.empty() || exact_.totals().place == ResultPlace::host)
+      return {values.begin(), values.end()};
+    return device_->result(tensor, exact_.totals());
   }
 
   void update(std::span<const float> gradient) {
@@ -282,6 +284,7 @@ class Trainer {
   void take_step() {
     if (exact_.is_local()) return take_local_step();
     const uint64_t step = exact_.steps_done();
+    if (device_) device_->begin_step(step);
     for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
     model_before_step_ = model_;
     const auto counts = result(kCounts);

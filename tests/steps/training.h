@@ -17,6 +17,7 @@
 
 #include "hemiola/run.h"
 #include "tests/steps/awkward.h"
+#include "tests/steps/simulated_device.h"
 
 namespace hemiola::test {
 
@@ -44,10 +45,9 @@ struct Training {
   std::optional<Awkward> awkward = {};  // for its timing
   bool has_awkward_noise = false;
   std::string rounding = {};
-  bool has_loss_scaler = false;  // it skips an update that is not finite
-  uint64_t device_seed = 0;      // unless it is 0, the process sums on a SimulatedDevice
-  bool device_hangs = false;
-  double seconds_to_load = 0;  // the state of another node
+  bool has_loss_scaler = false;             // it skips an update that is not finite
+  std::optional<DeviceTiming> device = {};  // if set, the process sums on a SimulatedDevice
+  double seconds_to_load = 0;               // the state of another node
   // For negative controls: it hands over its live memory as if that were a copy, or an old state.
   bool lends_state = false, saves_old_state = false;
   // It also trains three tables: a dense one, a sparse one, and one whose rows come and go.

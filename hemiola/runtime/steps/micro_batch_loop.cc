@@ -33,7 +33,10 @@ void MicroBatchLoop::take_share() {
 }
 
 bool MicroBatchLoop::meet(WorkerGeneration& generation) {
-  return arrivals_.meet(generation, boundaries_.wants_pause(generation));
+  const Instant began = busy_time(generation);
+  const bool is_open = arrivals_.meet(generation, boundaries_.wants_pause(generation));
+  meter_.add_own_time(OwnWork::checking, busy_time(generation) - began);
+  return is_open;
 }
 
 std::optional<uint32_t> MicroBatchLoop::next() {
@@ -55,14 +58,34 @@ std::optional<uint32_t> MicroBatchLoop::next() {
   return computing_;
 }
 
+// The program never blocks in the engine while its device is computing. A device that hangs thus
+// shows as a micro-batch that does.
 void MicroBatchLoop::next_exact() {
+  if (on_device_) {
+    take_next(true);
+    if (computing_) return;
+    std::exchange(on_device_, nullptr)->wait();
+    end_computing();
+  }
+  take_next(false);
+}
+
+void MicroBatchLoop::end_computing() {
+  meter_.end_overlap();
+  meter_.end_work();
+}
+
+void MicroBatchLoop::take_next(bool only_if_leased) {
   const auto attempt = [&](WorkerGeneration& generation) {
     steps::NextMicroBatch next;
     next.step = model_.steps_done();
-    meet(generation);
+    next.only_if_leased = only_if_leased;
+    if (!only_if_leased) meet(generation);
     call_steps(generation, next);
     model_.is_behind = next.is_next_committed;
     if (next.committed) return end_step(*next.committed);
+    if (!next.assignment) return;
+    began_ = generation.port.peek_time();
     computing_ = next.assignment->index;
     is_audit_ = next.is_audit;
     upcoming_ = std::move(next.assignment->upcoming);
@@ -75,13 +98,14 @@ void MicroBatchLoop::require_valid(const Contribution& contribution) const {
   if (!computing_) throw Error("call contribute() once in each iteration of micro_batches()");
   if (is_audit_ && contribution.device)
     throw Error("while is_audit(), a contribution must have its values instead of a `device`");
+  if (contribution.device && !model_.is_local()) return;
   if (!model_.is_local() && contribution.tensors.size() != tensors.size()) {
     throw Error(fmt::format("a contribution has {} tensors, but the model has declared {}",
                             contribution.tensors.size(), tensors.size()));
   }
   for (size_t t = 0; t < tensors.size() && !model_.is_local(); ++t) {
     const size_t size = contribution.tensors[t].size();
-    if (size == 0 || size == (contribution.device ? 1 : tensors[t].size)) continue;
+    if (size == 0 || size == tensors[t].size) continue;
     throw Error(fmt::format("the contribution to `{}` has {} values, but was declared with {}",
                             tensors[t].name, size, tensors[t].size));
   }
@@ -94,36 +118,59 @@ void MicroBatchLoop::require_valid(const Contribution& contribution) const {
 bool MicroBatchLoop::contribute(const Contribution& contribution) {
   require_valid(contribution);
   const uint32_t index = *std::exchange(computing_, std::nullopt);
-  meter_.end_work();
   std::vector<steps::RowGradient> rows = pushes_.end_micro_batch();
-  if (model_.is_local()) {
-    local_.add(contribution);
-    slot_.try_once(
-        [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },
-        boundaries_.save_alone);
-    return true;
-  }
+  if (!model_.is_local()) return contribute_exact(index, contribution, std::move(rows));
+  meter_.end_work();
+  local_.add(contribution);
+  slot_.try_once(
+      [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },
+      boundaries_.save_alone);
+  return true;
+}
+
+bool MicroBatchLoop::contribute_exact(uint32_t index, const Contribution& contribution,
+                                      std::vector<steps::RowGradient> rows) {
   const bool is_audit = std::exchange(is_audit_, false);
-  bool is_charged = false, is_added = false;
+  const auto summary = contribution.device ? contribution.device->summarise() : nullptr;
+  bool is_charged = false, is_added = false, is_on_device = summary != nullptr;
   const auto attempt = [&](WorkerGeneration& generation) {
     if (is_added) return;  // the node has already reported the micro-batch to the new leader
     if (!std::exchange(is_charged, true)) generation.cost_injector.step(contribution.examples);
-    if (!meet(generation)) return;
+    // The gradients of rows are multiplied by the weight on the host.
+    const bool runs_ahead = summary && !generation.node.steps->rows;
+    if (is_on_device ? !runs_ahead : !meet(generation)) return;
     if (is_audit) {
       steps::AnswerAudit call;
       call.answer = model_.answer_for(contribution, rows);
+      meter_.add_own_time(OwnWork::checking, generation.port.peek_time() - began_);
       return call_steps(generation, call);
     }
     steps::ClaimMicroBatch claim;
-    claim.claim = {model_.steps_done(), index};
+    claim.claim = {.step = model_.steps_done(), .index = index, .runs_ahead = runs_ahead};
+    claim.only_if_leased = is_on_device;
     call_steps(generation, claim);
     if (!claim.claim.accepted) return;
-    steps::ReportMicroBatch report;
-    report.report =
-        generation.node.steps->add(index, model_.micro_batches(), contribution, std::move(rows));
+    const Instant began = generation.port.peek_time();
+    generation.node.steps->add(index, model_.micro_batches(), contribution, summary,
+                               std::move(rows));
     is_added = true;
+    if (!summary) meter_.add_own_time(OwnWork::adding, generation.port.peek_time() - began);
+    steps::ReportMicroBatch report;
     call_steps(generation, report);
   };
+  if (is_on_device) {
+    meter_.is_slowed_down() ? summary->wait() : meter_.begin_overlap();
+    slot_.until_done(attempt, boundaries_.save_alone);
+    if (on_device_) std::exchange(on_device_, nullptr)->wait();
+    if (is_added) {
+      on_device_ = summary;
+      return true;
+    }
+    // Without a lease, the first node whose device finishes the micro-batch should get it.
+    summary->wait();
+    is_on_device = false;
+  }
+  end_computing();
   slot_.until_done(attempt, boundaries_.save_alone);
   return is_added;
 }

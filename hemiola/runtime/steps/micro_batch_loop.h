@@ -1,6 +1,7 @@
 // ExactSteps::micro_batches(): one exact or local step.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -32,6 +33,10 @@ class MicroBatchLoop {
  private:
   void take_share();
   void next_exact();
+  void take_next(bool only_if_leased);
+  void end_computing();
+  bool contribute_exact(uint32_t index, const Contribution& contribution,
+                        std::vector<steps::RowGradient> rows);
   void end_step(const steps::CommittedStep& step);
   bool meet(WorkerGeneration& generation);
   void require_valid(const Contribution& contribution) const;
@@ -44,8 +49,10 @@ class MicroBatchLoop {
   TablePushes& pushes_;
   Boundaries& boundaries_;
   MeteredWorker& meter_;
-  std::optional<uint32_t> computing_;  // it awaits its contribute()
+  std::optional<uint32_t> computing_;             // it awaits its contribute()
+  std::shared_ptr<MicroBatchSummary> on_device_;  // of the last one, if it may be unfinished
   bool is_audit_ = false;
+  Instant began_;  // the current one
   std::vector<UpcomingMicroBatch> upcoming_;
 };
 

@@ -1,6 +1,7 @@
 #include "hemiola/runtime/worker/metered_worker.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "hemiola/cluster/calls.h"
@@ -76,7 +77,20 @@ WorkerSample MeteredWorker::sample(bool is_writer) const {
 
 void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
   const uint64_t steps_ended = step - std::min(step, std::exchange(last_step_, step));
-  if (meter_) meter_->begin_micro_batch(steps_ended, in_step, recorder_->now());
+  if (meter_ && !overlap_) meter_->begin_micro_batch(steps_ended, in_step, recorder_->now());
+}
+
+void MeteredWorker::end_overlap() {
+  const auto overlap = std::exchange(overlap_, std::nullopt);
+  if (meter_ && overlap)
+    meter_->end_step(overlap->examples, recorder_->now(), overlap->micro_batches);
+}
+
+void MeteredWorker::add_own_time(OwnWork kind, Duration time) const {
+  using record::StepTimes;
+  constexpr std::array kParts{&StepTimes::adding_seconds, &StepTimes::copying_seconds,
+                              &StepTimes::checking_seconds};
+  if (meter_) meter_->add_own_time(kParts.at(std::to_underlying(kind)), time);
 }
 
 void MeteredWorker::Port::start_measuring(std::function<record::ProcessUsage()> row_reads,
@@ -150,7 +164,12 @@ void MeteredWorker::Port::note_step(size_t examples) {
   worker_.sampled_->advance();
   worker_.work.step();
   if (!is_measuring_) return;
-  if (worker_.slowdown_ > 1) slow_down();
+  if (auto& overlap = worker_.overlap_) {
+    overlap->examples += examples;
+    ++overlap->micro_batches;
+    return;
+  }
+  if (worker_.is_slowed_down()) slow_down();
   const Instant now = worker_.recorder_->now();
   worker_.meter_->end_step(examples, now);
   if (!has_keys_ || now < next_reads_) return;

@@ -5,11 +5,13 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "hemiola/cluster/failures/hang_detector.h"
 #include "hemiola/control/work_notes.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
+#include "hemiola/exact_steps.h"
 #include "hemiola/record/node_recorder.h"
 
 namespace hemiola::runtime {
@@ -28,6 +30,11 @@ class MeteredWorker {
   record::Activity switch_to(record::Activity activity);
   // `in_step` counts the step's micro-batches on all nodes.
   void begin_micro_batch(uint64_t step, uint32_t in_step);
+  // The micro-batches in between count as one step, because a device runs behind its program.
+  void begin_overlap() { overlap_ = overlap_.value_or(Overlap{}); }
+  void end_overlap();
+  bool is_slowed_down() const { return slowdown_ > 1; }
+  void add_own_time(OwnWork kind, Duration time) const;
   void count_block() const {
     if (meter_) meter_->count_block();
   }
@@ -41,7 +48,7 @@ class MeteredWorker {
 
   // For the supervisor and the hang detector.
   void begin_work(WorkNote::Kind kind, uint64_t round = 0, uint64_t index = 0) {
-    work.begin(kind, round, index);
+    work.begin(kind, round, index, overlap_.has_value());
     sampled_->kind.store(kind, std::memory_order_relaxed);
   }
   void end_work() { begin_work(WorkNote::Kind::none); }
@@ -110,6 +117,11 @@ class MeteredWorker {
     void advance() { progress.store(progress + 1, std::memory_order_relaxed); }
   };
 
+  struct Overlap {
+    size_t examples = 0, micro_batches = 0;
+  };
+
+  std::optional<Overlap> overlap_;
   std::shared_ptr<Sampled> sampled_ = std::make_shared<Sampled>();
   record::NodeRecorder* const recorder_;
   record::WorkerMeter* const meter_;

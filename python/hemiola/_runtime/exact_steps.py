@@ -8,8 +8,14 @@ import numpy as np
 from .._core import DeviceLink
 from .engine import Engine
 
-# For each tensor that is compressed, by number: its block_scales as float32, and its phase.
-Grids = dict[int, tuple[bytes, int]]
+
+class Units(NamedTuple):
+    """DeviceSum::Units of include/hemiola/device_sum.h."""
+
+    scales: np.ndarray
+    exponents: np.ndarray
+    offset_of_total: int
+    phases_of_total: np.ndarray
 
 
 class AveragedValues(NamedTuple):
@@ -47,19 +53,20 @@ class ExactSteps:
         return self._engine.call("contribute", list(tensors), int(examples), float(weight),
                                  [float(value) for value in values], device)
 
-    def device_link(self,
-                    add: Callable[[list[float], list[float], Grids, bool], None]) -> DeviceLink:
+    def device_link(self, begin: Callable[[Units], None], add: Callable[[np.ndarray], None],
+                    wait: Callable[[int], None], tensors: int) -> DeviceLink:
         """Makes a DeviceSum (python/bindings/device_link.h). Close it before the run ends."""
-        return self._engine.call("device_link", add)
+        return self._engine.call("device_link", lambda *units: begin(Units(*units)), add, wait,
+                                 tensors)
 
     @property
     def is_audit(self) -> bool:
         """Whether the current micro-batch is only compared. It then takes no `device`."""
         return self._engine.call("is_audit")
 
-    @property
-    def is_on_device(self) -> bool:
-        return self._engine.call("is_on_device")
+    def place_of_result(self, tensors: int) -> tuple[str, list[bool], list[int]]:
+        """The last step's ResultPlace, whether it has used each tensor, and those not finite."""
+        return self._engine.call("place_of_result", tensors)
 
     def result(self, tensor: int) -> np.ndarray | None:
         """The last step's result for a tensor, or None if no micro-batch has used it.
@@ -84,8 +91,15 @@ class ExactSteps:
     def add_metrics(self, metrics: Mapping[str, float]) -> None:
         self._engine.call("add_metrics", list(metrics.items()))
 
+    def add_own_time(self, work: str, seconds: float) -> None:
+        self._engine.call("add_own_time", work, seconds)
+
     def end_epoch(self) -> None:
         self._engine.call("end_epoch")
+
+    @property
+    def workers(self) -> int:
+        return self._engine.call("workers")
 
     @property
     def steps_done(self) -> int:

@@ -219,13 +219,13 @@ class ExactStep(Step):
         with closing(stepper.engine.micro_batches(count)) as indices:
             for index in indices:
                 batch = data.get(self._in_pass, index, stepper.engine.upcoming)
-                self.micro_batch, self._weight, self._values = index, -1.0, []
+                examples = len(data.micro_batch(self._in_pass, index))
+                self.micro_batch, self._weight, self._values = index, examples, []
                 seed_generators(derive_key(data.key, "compute", self._in_pass, index))
                 stepper.begin_micro_batch(batch)
                 yield batch
                 self.micro_batch = None
-                stepper.contribute(index, count, len(data.micro_batch(self._in_pass, index)),
-                                   self._weight, self._values)
+                stepper.contribute(index, count, examples, self._weight, self._values)
         stepper.commit()
         _, self.total_weight, means = stepper.engine.totals()
         if self.index == 0 and self.total_weight > 0:

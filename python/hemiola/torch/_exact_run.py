@@ -14,6 +14,7 @@ from ._embeddings.modules import embeddings_in
 from ._exact_loader import CursorLoader, ExactLoader, PassData
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
+from ._own_time import OwnTime
 from ._refusals import check_at_least, check_dataset
 from ._replica import Replica
 from ._run import Run
@@ -56,6 +57,7 @@ class ExactRun(Run):
             precision = precision or self._default_precision()
             if text := self._devices_in_use() + ("" if replica else self._promise(precision)):
                 self._describe(text=text)
+            own_time = OwnTime(device_of(model))
             seed_line = f"seed of the data = {self._seed}\n"
             engine = self._exact_steps(
                 tensors=tensors, precision=precision,
@@ -63,18 +65,19 @@ class ExactRun(Run):
                 check_every=check_every, state_file="state.safetensors",
                 identity=training_state.identity() + seed_line,
                 former_identity=training_state.identity(as_in_0_4=True) + seed_line,
-                averaged=(replica.averaged_values() if replica
+                averaged=(replica.averaged_values(own_time.measuring("copying")) if replica
                           else rows.dense.saved_values() if rows else None),
                 find_non_finite=training_state.find_non_finite, weights=training_state.weights,
                 rounding=self._describe_rounding, is_deterministic=self._has_deterministic_kernels,
                 expects_overflow=training_state.expects_overflow)
             self._require_same(training_state.parameters.frozen_at_join.fingerprints())
             self._sums = StepSums(engine, tensors, self._gradients.owners, devices_of(model),
-                                  precision, sum_on_device)
+                                  precision, sum_on_device, own_time)
         except BaseException as error:
             self._engine.close(error)
             raise
-        self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica, rows)
+        self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica, rows,
+                                own_time)
         self._check_every = check_every
         self._listed = [self._keep(f"torch_state_{number}", SmallState(thing))
                         for number, thing in enumerate(objects)]

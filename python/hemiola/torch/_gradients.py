@@ -9,8 +9,7 @@ from collections.abc import Sequence
 
 import torch
 
-from ._devices.transfers import upload
-from ._sums import Results
+from ._devices.groups import Tensors
 
 
 class Gradients:
@@ -38,6 +37,10 @@ class Gradients:
                 self.owners.append(parameter)
                 self.declarations.append((f"{name} (touched rows)", len(parameter) + 1, False))
 
+    @property
+    def may_be_sparse(self) -> bool:
+        return bool(self._rows_tensor)
+
     def clear(self) -> None:
         for parameter in self._parameters:
             parameter.grad = None
@@ -62,15 +65,15 @@ class Gradients:
             tensors[number] = gradient
         return tensors
 
-    def assign(self, result: Results) -> None:
+    def assign(self, results: Tensors) -> None:
         """Sets `.grad` of each parameter that some micro-batch has used to the step's result."""
-        for number, parameter in enumerate(self._parameters):
-            mean = result(number)
-            if mean is None:
+        for number, (parameter, gradient) in enumerate(zip(self._parameters, results)):
+            if gradient is None:
                 continue
-            gradient = mean.view(parameter.shape)
+            if gradient.shape != parameter.shape:
+                gradient = gradient.view(parameter.shape)
             if number in self._rows_tensor:
-                touched = result(self._rows_tensor[number])
+                touched = results[self._rows_tensor[number]]
                 assert touched is not None  # it is summed together with the gradient
                 rows = touched[:-1].nonzero()[:, 0]
                 if not touched[-1] and (len(rows) or parameter in self._always_sparse):
@@ -78,8 +81,8 @@ class Gradients:
                         rows[None], gradient[rows], parameter.shape, dtype=parameter.dtype,
                         device=parameter.device, is_coalesced=True, check_invariants=False)
                     continue
-            gradient = upload(gradient, parameter.device)
-            if not (parameter.dtype is torch.float32 and parameter.is_contiguous()):
+            if not (gradient.dtype is parameter.dtype and gradient.device == parameter.device
+                    and parameter.is_contiguous()):
                 gradient = torch.empty_like(parameter).copy_(gradient)
             parameter.grad = gradient
 

@@ -18,6 +18,7 @@ import torch
 from .._core import Error, describe_work
 from ._data.samplers import describe_sampler, draw
 from ._data.stream import is_stream
+from ._devices.summaries import Number, checked_weight
 from ._prefetch import Prefetcher
 from ._refusals import check_at_least
 from ._seeds import derive_key, permutation, seed_generators
@@ -226,8 +227,8 @@ class Step(abc.ABC):
         self.total_weight = 0.0
         self._has_begun = False
         self._has_ended = False
-        self._weight = -1.0  # a negative weight stands for the number of examples
-        self._values: list[float | torch.Tensor] = []
+        self._weight: Number = 0
+        self._values: list[Number] = []
 
     @property
     def loss(self) -> float | None:
@@ -240,9 +241,8 @@ class Step(abc.ABC):
         If the loss is a mean over tokens, pass the number of these tokens.
         """
         self._require_micro_batch("weight")
-        self._weight = _as_float(weight)
-        if not 0 <= self._weight < math.inf:
-            raise Error(f"step.weight() was given {self._weight}, but needs a number of 0 or more")
+        given = _without_waiting(weight)
+        self._weight = given if isinstance(given, torch.Tensor) else checked_weight(given)
 
     def record(self, loss: SupportsFloat, *others: SupportsFloat) -> None:
         """Records the current micro-batch's mean loss, which the run reports, and other means.
@@ -286,11 +286,7 @@ class Step(abc.ABC):
                         "`for ... in step`")
 
 
-def _without_waiting(value: SupportsFloat) -> float | torch.Tensor:
+def _without_waiting(value: SupportsFloat) -> Number:
     if isinstance(value, torch.Tensor) and not value.is_cpu:
         return value.detach().reshape(()).clone()
-    return _as_float(value)
-
-
-def _as_float(value: SupportsFloat) -> float:
     return float(value.item() if isinstance(value, torch.Tensor) else value)

@@ -6,7 +6,8 @@ Persistent buffers follow the parameters, except non-finite ones such as attenti
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 import numpy as np
 import torch
@@ -106,10 +107,11 @@ class Replica:
             if name not in self._mirrored:
                 tensor.data = self._views[name]
 
-    def averaged_values(self) -> AveragedValues:
+    def averaged_values(self, wrap: Callable[[Any], Any] = lambda copy: copy) -> AveragedValues:
         if not self._mirrored:
             return AveragedValues(self.values, self.statistics)
-        return AveragedValues(self.values, self.statistics, self.write_mirrors, self.read_mirrors)
+        return AveragedValues(self.values, self.statistics, wrap(self.write_mirrors),
+                              wrap(self.read_mirrors))
 
     def saved_values(self) -> AveragedValues | None:
         """For a model that keeps its tensors, and uses the array only for its saved model."""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 import torch
 
-from ._devices.device_sum import BLOCK
+from ._devices.groups import BLOCK
 from ._devices.transfers import map_joined, numbers
 
 _BLOCKS_SAMPLED = 64  # of each tensor

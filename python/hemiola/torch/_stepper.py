@@ -5,6 +5,7 @@ the exact step. Gradients and changes to buffers are thus removed before they ar
 local step, gradients are averaged here, and buffers change as in a single process.
 """
 
+import functools
 import sys
 import traceback
 from collections.abc import Callable, Sequence
@@ -15,10 +16,12 @@ from torch.utils.hooks import RemovableHandle
 from .._core import Error
 from .._runtime.exact_steps import ExactSteps
 from ._data.sample import hash_of_batch
+from ._devices.summaries import Number, checked_weight
 from ._devices.transfers import numbers
 from ._embeddings.exact_rows import ExactRows
 from ._gradients import Gradients, MeanGradients
 from ._leaks import LeakDetector
+from ._own_time import OwnTime
 from ._replica import Replica
 from ._rounding import RoundingCheck
 from ._state import TrainingState
@@ -40,7 +43,8 @@ def _refuse_update_in_micro_batch(*_: object) -> None:
 
 class Stepper:
     def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps,
-                 sums: StepSums, replica: Replica | None, rows: ExactRows | None) -> None:
+                 sums: StepSums, replica: Replica | None, rows: ExactRows | None,
+                 own_time: OwnTime) -> None:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
         # Nodes that have augmented a micro-batch differently need not get the same gradient.
         self.audited_input: int | None = None
@@ -49,13 +53,14 @@ class Stepper:
         self._state = state
         self._gradients = gradients
         self._sums = sums
+        self._own_time = own_time
         self._rounding = RoundingCheck(gradients.declarations, engine.compressed_bits)
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
         self._hooks: list[RemovableHandle] = []  # that exist only during a part of a step
         self._has_checked_scaler = bool(state.scalers)
-        self._has_looked_for_buffers = False  # in this step
+        self._has_done_chores = False  # in this step
         # A parameter whose version counter reveals a hand-written update inside a micro-batch.
         self._watched: torch.Tensor | None = None
         self._watched_version = 0
@@ -64,9 +69,13 @@ class Stepper:
         self._hash_before_update = 0
 
     def begin_micro_batches(self) -> None:
+        with self._own_time.measuring("checking"):
+            self._begin_micro_batches()
+
+    def _begin_micro_batches(self) -> None:
         self._state.parameters.notice_changes()
         self._state.require_savable()
-        self._has_looked_for_buffers = False
+        self._has_done_chores = False
         self._remove_hooks()
         self._before_updates(_refuse_update_in_micro_batch)
         self.leaks.begin_step()
@@ -80,6 +89,7 @@ class Stepper:
             self._local_steps += 1
             self._local_gradients = MeanGradients(list(self._state.parameters.trainable.values()))
         else:
+            self._sums.begin_step()
             self._state.buffers.remember()
             self._hooks += self._state.buffers.count_calls()
         self._watched = next((parameter
@@ -95,33 +105,42 @@ class Stepper:
         if self._watched is not None:
             self._watched_version = self._watched._version
 
-    def contribute(self, micro_batch: int, micro_batches: int, examples: int, weight: float,
-                   values: Sequence[float | torch.Tensor]) -> None:
+    def contribute(self, micro_batch: int, micro_batches: int, examples: int, weight: Number,
+                   values: Sequence[Number]) -> None:
+        with self._own_time.measuring("adding"):
+            contribute = self._prepare(micro_batch, micro_batches, examples, weight, values)
+        contribute()
+        self.audited_input = None
+
+    def _prepare(self, micro_batch: int, micro_batches: int, examples: int, weight: Number,
+                 values: Sequence[Number]) -> Callable[[], object]:
+        if self.rows or self._local_gradients or self._gradients.may_be_sparse:
+            weight = checked_weight(float(weight))  # these need it on the host
+        is_empty = not isinstance(weight, torch.Tensor) and weight == 0
         if self._watched is not None and self._watched._version != self._watched_version:
             _refuse_update_in_micro_batch()
-        self._refuse_new_buffers()
+        self._do_chores()
         self.leaks.end_micro_batch()
         if self._replica:
             self._replica.require_still_frozen()
         if self.rows:
-            self.rows.end_micro_batch(counts=weight != 0)
-        if weight == 0:  # a mean over no tokens is NaN, and so is its gradient
+            self.rows.end_micro_batch(counts=not is_empty)
+        if is_empty:  # a mean over no tokens is NaN, and so is its gradient
             self._gradients.clear()
             values = [0.0] * len(values)
         if self._local_gradients:
-            self._local_gradients.take(examples if weight < 0 else weight)
-            self.engine.contribute([], examples, weight, numbers(values))
-            return
+            self._local_gradients.take(float(weight))
+            return functools.partial(self.engine.contribute, [], examples, float(weight),
+                                     numbers(values))
         self._state.constant_buffers.require_unchanged()
         changes = self._state.buffers.take(micro_batch, micro_batches)
         gradients = self._gradients.take()
         self._rounding.observe(gradients)
-        self._sums.contribute(gradients + changes, examples, weight, numbers(values))
-        self.audited_input = None
+        return self._sums.prepare(gradients + changes, examples, weight, values)
 
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
-        self._refuse_new_buffers()
+        self._do_chores()
         self.leaks.end_step()
         self._remove_hooks()
         if not self._has_checked_scaler:
@@ -133,11 +152,10 @@ class Stepper:
             self._local_gradients.assign()
             self._local_gradients = None
         else:
-            first_buffer = len(self._gradients.declarations)
-            with self._sums.results() as result:
-                self._gradients.assign(result)
-                self._state.buffers.apply([result(first_buffer + number) for number
-                                           in range(len(self._state.buffers.declarations))])
+            with self._own_time.measuring("copying"):
+                results = self._sums.results()
+                self._gradients.assign(results)
+                self._state.buffers.apply(results[len(self._gradients.declarations):])
         if self.rows or any(owner.grad is not None for owner in self._gradients.owners):
             self._empty_updates = 0
         elif self.engine.totals()[1] > 0:
@@ -155,11 +173,12 @@ class Stepper:
         """Must be called after the program has applied the update."""
         self._remove_hooks()
 
-    def _refuse_new_buffers(self) -> None:
-        """It visits every module, so it runs when the device is busy with a micro-batch."""
-        if not self._has_looked_for_buffers:
-            self._has_looked_for_buffers = True
-            self._state.buffers_at_join.require_no_others()
+    def _do_chores(self) -> None:
+        """Once in a step, and if possible while the device is busy with a micro-batch."""
+        if not self._has_done_chores:
+            self._has_done_chores = True
+            self._state.buffers_at_join.require_no_others()  # it visits every module
+            self._own_time.report(self.engine.add_own_time)
 
     def _refuse_lasting_empty_updates(self, *_: object) -> None:
         """An optimizer may need no gradient, so the weights decide."""

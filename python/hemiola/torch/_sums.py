@@ -1,23 +1,23 @@
 """Sums the tensors of an exact step on their devices if it can, and otherwise in the engine."""
 
-import contextlib
+import functools
 import warnings
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
 import numpy as np
 import torch
 
-from .._runtime.exact_steps import ExactSteps, Grids
+from .._runtime.exact_steps import ExactSteps
+from ._devices.copier import Copier
 from ._devices.device_sum import DeviceSum
-from ._devices.downloader import Downloader
-from ._devices.engine_memory import EngineMemory
-from ._devices.transfers import largest_magnitudes, missing_feature, numbers, upload, wait_for
+from ._devices.groups import Tensors
+from ._devices.pinned_memory import PinnedMemory
+from ._devices.summaries import Number, Summaries, checked_weight
+from ._devices.transfers import missing_feature, numbers, wait_for
+from ._own_time import OwnTime
 
-Tensors = Sequence[torch.Tensor | None]
-# Returns a step's result by its number: a vector of float32 on any device, or None if unused.
-Results = Callable[[int], torch.Tensor | None]
-
+_FEWEST_PINNED = 1 << 20  # bytes of results; see ExactSteps::pinnable_memory()
 _FIRST_UPDATE_BYTES = 12  # for each value: Adam's moments, and a temporary one
 
 
@@ -45,117 +45,170 @@ def make_room(device: torch.device, needed: int) -> None:
 class StepSums:
     """Chooses between the devices and the engine anew for each step.
 
-    `owners` are the parameters of the first tensors, and `devices` the model's accelerators.
+    `owners` are the parameters of the first tensors, and the rest are changes to buffers. `devices`
+    are the model's accelerators.
     """
 
     def __init__(self, engine: ExactSteps, declarations: Sequence[tuple[str, int, bool]],
                  owners: Sequence[torch.Tensor], devices: Sequence[torch.device], precision: str,
-                 sum_on_device: bool) -> None:
+                 sum_on_device: bool, own_time: OwnTime) -> None:
         self._engine = engine
-        self._declarations = declarations
         self._sizes = [size for _, size, _ in declarations]
         self._owners = owners
         self._devices = devices
-        self._downloader: Downloader | None = None
-        self._memory: EngineMemory | None = None
-        self._tensors: Tensors = ()  # during contribute()
+        self._memory: PinnedMemory | None = None
+        self._sums: DeviceSum | None = None
+        self._copier: Copier | None = None
+        self._terms: tuple[Tensors, Number] = (), 0.0  # and their weight, during contribute()
         self._is_on_devices: bool | None = None  # None until the step's first micro-batch
-        self._has_updated = self._has_measured_step = self._has_warned = False
+        self._steps_done = 0  # in this process
+        self._has_room_for_results = True
+        self._has_measured_step = self._has_warned = False
         if not devices or not sum_on_device:
             return
         if reason := missing_feature(devices[0]):
             self._warn(reason)
             return
-        sums = DeviceSum(self._sizes, torch.int64 if precision == "fixed64" else torch.float32)
-        self._downloader = Downloader(sums, engine.device_link(self._add))
+        dtype = torch.int64 if precision == "fixed64" else torch.float32
+        self._sums = DeviceSum(declarations, dtype, engine.compressed_bits > 0)
+        self._summaries = Summaries(len(declarations), len(owners))
+        self._link = engine.device_link(own_time.measuring("adding")(self._sums.begin),
+                                        own_time.measuring("adding")(self._add),
+                                        self._summaries.complete, len(declarations))
 
-    def contribute(self, tensors: Tensors, examples: int, weight: float,
-                   values: Sequence[float]) -> None:
-        if self._engine.is_audit or not self._downloader or not self._reserve(tensors):
-            self._engine.contribute(map(_as_float32_array, tensors), examples, weight, values)
+    def begin_step(self) -> None:
+        """Must be called when the program has launched all that reads the last step's results."""
+        if not self._sums:
             return
-        self._downloader.memory = self._engine_memory()
-        devices = self._downloader.sums.devices
-        self._tensors = [tensor if tensor is None else upload(tensor.detach(), devices[number])
-                         for number, tensor in enumerate(tensors)]
-        # This wait also holds the claim back until the device has finished the micro-batch, so
-        # that the scheduler measures the speed of the device and not that of Python.
-        with np.errstate(over="ignore"):
-            largest = [value if value is None else np.array([value], np.float32)
-                       for value in numbers(largest_magnitudes(self._tensors))]
-        self._engine.contribute(largest, examples, weight, values, self._downloader.link)
-        self._tensors = ()
+        # PyTorch's peak is known once a step has begun with the optimizer's state in place.
+        keeps = self._engine.workers > 1 and self._steps_done >= 2 and self._has_room_for_results
+        try:
+            for device, size in self._sums.missing_bytes_of_results().items() if keeps else ():
+                make_room(device, size)
+            self._link.take_results(self._sums.keep_results(keeps))
+        except torch.OutOfMemoryError:  # the program then uploads them itself, after the commit
+            self._has_room_for_results = False
+            self._link.take_results(self._sums.keep_results(False))
+        self._sums.mark_program()
 
-    @contextlib.contextmanager
-    def results(self) -> Iterator[Results]:
-        """Ends a step that has been committed. Uploads of its results must begin within this."""
-        self._is_on_devices, self._has_updated = None, True
-        if self._downloader and self._engine.is_on_device:
-            _, weight, _ = self._engine.totals()
-            yield self._downloader.sums.results(
-                [weight if averaged else 1 for _, _, averaged in self._declarations])
-            return
-        arrays = map(self._engine.result, range(len(self._sizes)))
-        on_host = [array if array is None else torch.from_numpy(array) for array in arrays]
-        if not self._devices:
-            yield on_host.__getitem__
-            return
-        memory = self._engine_memory()
-        with memory.pinned(memory.results, self._in_use(on_host)):
-            yield on_host.__getitem__
-            wait_for(self._devices)  # the next step overwrites the results
+    def prepare(self, tensors: Tensors, examples: int, weight: Number,
+                values: Sequence[Number]) -> Callable[[], object]:
+        """Returns what contributes the micro-batch, which a device need not have finished then."""
+        if self._engine.is_audit or not self._sums or not self._reserve(self._sums, tensors):
+            return self._prepare_on_host(tensors, examples, weight, values)
+        if not self._copier:
+            self._copier = Copier(self._sums, self._link, self._engine_memory())
+        self._summaries.begin(self._link, self._sums.maxima(tensors), weight, values)
+
+        def contribute() -> None:
+            self._terms = tensors, weight
+            self._engine.contribute((), examples, device=self._link)
+            self._terms = (), 0.0
+
+        return contribute
+
+    def results(self) -> list[torch.Tensor | None]:
+        """Ends a step that has been committed.
+
+        A result is None if its tensor is unused. It is on the device of its parameter, and for a
+        buffer on any. Its type is float32, or that of a narrower parameter.
+        """
+        self._is_on_devices = None
+        self._steps_done += 1
+        if self._copier:
+            self._copier.end_step()
+        if self._sums:
+            place, used, not_finite = self._engine.place_of_result(len(self._sizes))
+            if place != "host":
+                weight = self._engine.totals()[1] if place == "device_sums" else None
+                return self._sums.results(used, not_finite, weight)
+        results = [array if array is None else torch.from_numpy(array)
+                   for array in map(self._engine.result, range(len(self._sizes)))]
+        return self._uploaded(results) if self._devices else results
 
     def release_device(self) -> None:
-        if self._downloader:
-            self._downloader.close()
-        if self._memory:
+        if self._sums:
+            self._summaries.close()
+            self._link.close()
+        if (not self._copier or self._copier.close()) and self._memory:
             self._memory.close()
-        self._downloader = self._memory = None
+        self._sums = self._copier = self._memory = None
 
-    def _engine_memory(self) -> EngineMemory:
-        self._memory = self._memory or EngineMemory(*self._engine.pinnable_memory(), self._sizes,
-                                                    self._devices[0])
+    def _prepare_on_host(self, tensors: Tensors, examples: int, weight: Number,
+                         values: Sequence[Number]) -> Callable[[], object]:
+        weight, *values = numbers([weight, *values])
+        arrays = list(map(_as_float32_array, tensors))
+        first_buffer = len(self._owners)
+        if checked_weight(float(weight)) == 0:
+            arrays[:first_buffer], values = [None] * first_buffer, [0.0] * len(values)
+        if self._devices:  # where an unchanged buffer gives zeros
+            arrays[first_buffer:] = [array if array is not None and array.any() else None
+                                     for array in arrays[first_buffer:]]
+        return functools.partial(self._engine.contribute, arrays, examples, float(weight), values)
+
+    def _uploaded(self, results: list[torch.Tensor | None]) -> list[torch.Tensor | None]:
+        memory = self._engine_memory()
+        used = {number: result for number, result in enumerate(results) if result is not None}
+        # A late member's results are in memory of their own, which is released.
+        if any(np.may_share_memory(result.numpy(), memory.owner) for result in used.values()):
+            memory.pin(used.values())
+        for number, result in used.items():
+            if number >= len(self._owners):
+                results[number] = result.clone()  # it may span two registrations
+            elif not (owner := self._owners[number]).is_cpu:
+                memory.copy(uploaded := torch.empty_like(result, device=owner.device), result)
+                is_narrower = owner.element_size() == 2 and owner.numel() == len(result)
+                results[number] = uploaded.to(owner.dtype) if is_narrower else uploaded
+        wait_for(self._devices)  # the next step overwrites the results
+        return results
+
+    def _engine_memory(self) -> PinnedMemory:
+        if not self._memory:
+            _, results = self._engine.pinnable_memory()
+            device = self._devices[0] if results.nbytes >= _FEWEST_PINNED else None
+            self._memory = PinnedMemory(results, device, is_read_only=False)
         return self._memory
 
-    def _in_use(self, tensors: Tensors) -> dict[int, torch.Tensor]:
-        """With the parameters that may yet get a gradient, as experts do."""
-        return ({number: owner for number, owner in enumerate(self._owners) if owner.requires_grad}
-                | {number: tensor for number, tensor in enumerate(tensors) if tensor is not None})
+    def _add(self, phases: np.ndarray) -> None:
+        assert self._sums
+        self._sums.add(*self._terms, phases)
 
-    def _add(self, weights: list[float], scales: list[float], grids: Grids, is_first: bool) -> None:
-        assert self._downloader
-        self._downloader.sums.add(self._tensors, weights, scales, grids, is_first)
-
-    def _reserve(self, tensors: Tensors) -> bool:
+    def _reserve(self, sums: DeviceSum, tensors: Tensors) -> bool:
         """Returns whether this step is summed on the devices. The sum cannot move within a step."""
-        assert self._downloader
-        sums, is_first = self._downloader.sums, self._is_on_devices is None
+        is_first = self._is_on_devices is None
         if self._is_on_devices is False:
             return False
-        missing = defaultdict(list)
-        for number, tensor in self._in_use(tensors).items():
-            if number not in sums.devices:
-                missing[self._devices[0] if tensor.is_cpu else tensor.device].append(number)
+        missing: dict[torch.device, dict[int, torch.Tensor]] = defaultdict(dict)
+        for number in sums.unreserved:
+            if (example := self._example_of(number, tensors[number])) is not None:
+                missing[self._devices[0] if example.is_cpu else example.device][number] = example
         try:
-            for device, wanted in missing.items():
-                values = sum(self._sizes[number] for number in wanted)
+            for device, examples in missing.items():
+                values = sum(map(torch.numel, examples.values()))
                 if is_first:
                     make_room(device, sums.bytes_for(values)
-                              + (0 if self._has_updated else values * _FIRST_UPDATE_BYTES))
-                sums.reserve(wanted, device)
+                              + (0 if self._steps_done else values * _FIRST_UPDATE_BYTES))
+                sums.reserve(examples, device)
         except torch.OutOfMemoryError as error:
             if not is_first:
                 raise
-            self._leave_devices_for_this_step(str(error))
+            self._leave_devices_for_this_step(sums, str(error))
             return False
         self._is_on_devices = True
         return True
 
-    def _leave_devices_for_this_step(self, reason: str) -> None:
+    def _example_of(self, number: int, term: torch.Tensor | None) -> torch.Tensor | None:
+        """A parameter has its room before its first gradient, which an expert may get late."""
+        if term is not None or number >= len(self._owners):
+            return term
+        owner = self._owners[number]
+        return owner if owner.requires_grad and owner.numel() == self._sizes[number] else None
+
+    def _leave_devices_for_this_step(self, sums: DeviceSum, reason: str) -> None:
         """The peak may be that of loading or of an evaluation, so it is measured over this step."""
-        assert self._downloader
-        self._downloader.link.wait_until_idle()  # an abandoned download would spoil the sums
-        self._downloader.sums.release()
+        self._link.take_results([])
+        self._link.wait_until_idle()  # an abandoned download would spoil the sums
+        sums.release()
         self._is_on_devices = False
         if self._has_measured_step:
             self._warn(reason)

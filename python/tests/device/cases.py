@@ -3,15 +3,17 @@
 import contextlib
 import copy
 import gc
+import json
 import math
 import random
 import warnings
+from pathlib import Path
 
 import fake_cuda
 import hemiola.torch
 import pytest
 import torch
-from hemiola.torch._devices import device_sum, hashes
+from hemiola.torch._devices import groups, hashes
 from torch import nn
 
 DEVICE = torch.device("cuda:1")
@@ -39,15 +41,19 @@ def random_values(size, limit):
 def sums_of_random_gradients(device, precision, compress):
     model = nn.ParameterList(torch.zeros(size, dtype=dtype) for size, dtype in [
         (1, torch.float32), (7000, torch.float32), (33, torch.bfloat16), (999, torch.float64),
-        (4096, torch.float32)]).to(device)
+        (4096, torch.float32), (150, torch.float16), (700, torch.float32)])
+    model.append(torch.zeros(9, 10).t())
+    model.to(device)
     results = []
     with join(model, precision=precision, compress=compress) as run:
         for step in run.loader(range(30 * 5), 5, 1):
             limits = [random.choice([3, 63, 64, 90, 127, 137, 200, 235]) for _ in model]
             for _ in step:
                 # In float32 a fused multiply-add would round other weights differently.
-                step.weight(random.choice([0, 1, 3, 0.37, 12288] if precision == "fixed64"
-                                          else [0, 1, 4]))
+                weight = random.choice([0, 1, 3, 0.37, 12288] if precision == "fixed64"
+                                       else [0, 1, 4])
+                as_tensor = torch.tensor(weight, dtype=torch.float64, device=device)
+                step.weight(random.choice([weight, as_tensor]))
                 for parameter, limit in zip(model, limits):
                     values = random_values(parameter.shape, limit)
                     if random.random() < 0.03:
@@ -61,9 +67,46 @@ def sums_of_random_gradients(device, precision, compress):
 @pytest.mark.parametrize("precision, compress", [
     ("fixed64", None), ("float32", None), ("fixed64", "quantise(8)"), ("fixed64", "quantise(4)")])
 def test_the_sum_has_the_bits_of_the_engines_kernel(precision, compress, monkeypatch):
-    monkeypatch.setattr(device_sum, "_BUCKET", 3000)
-    assert_same(sums_of_random_gradients(DEVICE, precision, compress),
-                sums_of_random_gradients("cpu", precision, compress))
+    monkeypatch.setattr(groups, "BUCKET", 3000)
+    on_device, on_host = (sums_of_random_gradients(device, precision, compress)
+                          for device in (DEVICE, "cpu"))
+    assert_same(on_device, on_host)
+    if precision == "fixed64":  # also the signs of zeros
+        assert_same(*([gradient.nan_to_num().signbit() for step in steps for gradient in step
+                       if gradient is not None] for steps in (on_device, on_host)))
+
+
+@pytest.mark.parametrize("options", [{"precision": "float32"}, {}, {"compress": "quantise(8)"}])
+def test_a_program_runs_ahead_with_a_tensor_as_its_weight_batch_norm_and_a_loss_scaler(options):
+    model = nn.Sequential(nn.Linear(64, 4), nn.BatchNorm1d(4)).to(DEVICE)
+    optimizer, scaler = torch.optim.SGD(model.parameters()), torch.amp.GradScaler()
+    x, was_busy = torch.randn(8, 64).to(DEVICE), []
+    with torch.cuda.device(DEVICE), join(model, optimizer, state=[scaler], **options) as run:
+        for step in run.loader(range(7 * 4), 4, 1):
+            for _ in step:
+                # The earlier steps make the first allocations, and end the check of the rounding.
+                is_watched = step.number > 4
+                if is_watched and step.micro_batch > 0:
+                    was_busy.append(not torch.cuda.current_stream().query())
+                    counters.skipped_s += 30
+                scaler.scale(loss := model(x).sin().mean()).backward()
+                if is_watched and step.micro_batch < 3:
+                    fake_cuda.work(30)
+                step.weight((x > 0).sum())
+                step.record(loss)
+            scaler.step(optimizer)
+            scaler.update()
+    assert was_busy == [True] * 6
+
+
+def test_a_weight_on_the_device_is_checked_too():
+    model = nn.Linear(1, 1).to(DEVICE)
+    with pytest.raises(hemiola.Error, match="was given -2"), join(model) as run:
+        for step in run.loader(range(4), 2, 1):
+            for _ in step:
+                model.bias.sum().backward()
+                step.weight(torch.tensor(-2 * step.number, device=DEVICE))
+
 
 
 def train(model, device, data=None, **options):
@@ -184,6 +227,31 @@ def test_small_frozen_weights_are_in_the_state_but_not_downloaded_in_a_step():
     assert torch.equal(model[0].weight, original)
 
 
+def test_a_lone_node_downloads_only_the_magnitudes_of_a_compressed_sum():
+    model = nn.Linear(1000, 1000).to(DEVICE)
+    _, downloads = take_steps(model, torch.optim.SGD(model.parameters()),
+                              sum_of_output(model, 1000), compress="quantise(8)")
+    assert downloads[-1] == pytest.approx(model.weight.numel() / groups.BLOCK, rel=0.01)
+
+
+def test_the_report_counts_the_time_that_our_kernels_take(monkeypatch):
+    def add_slowly(*arguments, add=groups.Group.add):
+        add(*arguments)
+        fake_cuda.work(0.02)
+
+    monkeypatch.setattr(groups.Group, "add", add_slowly)
+    model, events = nn.Linear(1, 1).to(DEVICE), []
+    with torch.cuda.device(DEVICE), join(model, folder="run", on_event=events.append) as run:
+        for step in run.loader(range(4 * 4), 4, 1):
+            for _ in step:
+                model.bias.sum().backward()
+                fake_cuda.work(0.1)
+    times = json.loads(Path("run/record.json").read_text())["processes"][0]["step_times"]
+    assert times["adding_seconds"] >= 2 * 4 * 0.02  # those of the last steps are not known yet
+    [verdict] = [event["verdict"] for event in events if "verdict" in event]
+    assert "Hemiola itself took" in verdict
+
+
 def sum_of_output(model, width):
     return lambda _: model(torch.ones(width, device=next(model.parameters()).device)).sum()
 
@@ -199,7 +267,7 @@ def test_an_earlier_peak_of_memory_costs_one_step_on_the_cpu(monkeypatch):
 
 
 def test_a_lone_node_never_holds_all_its_results_in_float32(monkeypatch):
-    monkeypatch.setattr(device_sum, "_BUCKET", 10**5)
+    monkeypatch.setattr(groups, "BUCKET", 10**5)
     model = nn.ParameterList(torch.zeros(10**5) for _ in range(20)).to(DEVICE, torch.bfloat16)
     leave_only(10**9, monkeypatch)
     before = torch.cuda.memory_allocated(DEVICE)
@@ -238,16 +306,16 @@ def test_a_model_on_two_gpus_has_a_sum_on_each(options):
 @pytest.mark.parametrize("registration_error", [0, 2])
 def test_the_gpu_uses_the_engines_memory_as_far_as_it_is_trained(registration_error, monkeypatch):
     model = nn.Sequential(nn.Linear(300, 3000).requires_grad_(False), nn.Linear(3000, 100))
-    expected, _ = train(model, "cpu", compress="quantise(8)")  # so a lone node downloads too
+    expected, _ = train(model, "cpu")
     monkeypatch.setattr(counters, "registration_error", registration_error)
     registered = []
     model[1].register_forward_hook(lambda *_: registered.append(counters.registered_bytes))
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
-        assert_same(train(model, DEVICE, compress="quantise(8)")[0], expected)
+        assert_same(train(model, DEVICE, sum_on_device=False)[0], expected)
     assert any("cannot pin" in str(one.message) for one in caught) == bool(registration_error)
     trained = model[1].weight.nbytes
-    assert round(max(registered) / trained) == (0 if registration_error else 3)
+    assert round(max(registered) / trained) == (0 if registration_error else 1)
     assert counters.registered_bytes == 0
 
 

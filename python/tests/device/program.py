@@ -47,7 +47,7 @@ class Average:
 def with_faults(plan, compress):
     """A transformer with dropout and a CNN with BatchNorm, whose downloads are late."""
     device, delays = hemiola.torch.device(), random.Random()
-    hemiola.torch._devices.device_sum._BUCKET = 256
+    hemiola.torch._devices.groups.BUCKET = 256
     text = nn.Sequential(nn.Embedding(16, 8), nn.TransformerEncoderLayer(8, 2, 16, 0.2),
                          nn.Linear(8, 16, bias=False))
     text[2].weight = text[0].weight
@@ -102,6 +102,30 @@ def with_default_sums():
             optimizer.step()
     return result_of(model) | {"changes": (model[2].weight - initial.cpu()).tolist(),
                                "pinned": counters.pinned_bytes, "down": counters.down_pinned}
+
+
+def exchanges(spare_mb):
+    """What each step has cost, in bytes for each parameter, with only so much memory to spare."""
+    torch.use_deterministic_algorithms(False)
+    device, size = hemiola.torch.device(), 3_000_000
+    model = nn.ParameterList(torch.zeros(size // 3) for _ in range(3)).to(device)
+    optimizer, costs = torch.optim.SGD(model.parameters(), 1), []
+    with hemiola.torch.join(model, optimizer, settings={"checkpoint.every": "none"}) as run:
+        for step in run.loader(torch.arange(8 * 4.0), 4, 1, shuffle=False):
+            if step.number == 2:
+                torch.cuda.empty_cache()
+                os.environ["FAKE_CUDA_MB"] = str(torch.cuda.max_memory_allocated() // 10**6
+                                                 + int(spare_mb))
+            counters.up_pinned = counters.up_pageable = 0
+            for x in step:
+                for parameter in model:
+                    parameter.grad = torch.full_like(parameter, x.item())
+                time.sleep(0.05)  # so both nodes get some
+            optimizer.step()
+            optimizer.zero_grad()
+            costs.append({"up": counters.up_pinned / size, "pageable": counters.up_pageable / size,
+                          "kept": torch.cuda.memory_allocated() / size})
+    return {"costs": costs, "weights": torch.cat(list(model)).unique().tolist()}
 
 
 def kilobytes_of(field):
@@ -183,7 +207,7 @@ def costs(layers, *shares):
     """The means of 64 steps, with each of these numbers of micro-batches on each node."""
     torch.use_deterministic_algorithms(False)
     device = hemiola.torch.device()
-    hemiola.torch._devices.device_sum._BUCKET = 4096  # as many buckets as a large model has
+    hemiola.torch._devices.groups.BUCKET = 4096  # as many buckets as a large model has
     model = nn.Sequential(*(nn.BatchNorm1d(64) if layer % 4 == 1 else nn.Linear(64, 64, bias=False)
                             for layer in range(int(layers)))).to(device)
     optimizer = torch.optim.SGD(model.parameters(), 1e-4, foreach=True)

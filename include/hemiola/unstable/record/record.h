@@ -130,6 +130,9 @@ struct StepTimes {
   // the next. A step is not timed if a collective operation, such as a barrier, lies in between.
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
+  // The parts of Activity::computing that were Hemiola's own work (OwnWork in exact_steps.h). On a
+  // GPU, they are the time for which it could not compute the model.
+  double adding_seconds = 0, copying_seconds = 0, checking_seconds = 0;
   // The largest number of micro-batches that one batch had, counted over all nodes.
   double micro_batches_per_step = 0;
   double blocks = 0;         // how many blocks were trained on

@@ -59,6 +59,13 @@ def download_later(tensor: torch.Tensor) -> Callable[[], torch.Tensor]:
     return result
 
 
+def sleeping_event(device: torch.device) -> torch.Event:
+    """Records an event on this thread's stream. With CUDA, a wait for it does not spin."""
+    event = torch.cuda.Event(blocking=True) if device.type == "cuda" else torch.Event(device)
+    event.record(torch.get_device_module(device).current_stream(device))
+    return event
+
+
 def wait_for(devices: Iterable[torch.device]) -> None:
     """Waits for this thread's stream on each."""
     for device in filter(is_asynchronous, set(devices)):
@@ -131,8 +138,3 @@ def norms(tensors: Sequence[torch.Tensor | None], order: float) -> list[Any]:
 def largest_magnitudes(tensors: Sequence[torch.Tensor | None]) -> list[Any]:
     """Replaces each tensor by its abs().max(), which is NaN if any value is. It does not wait."""
     return norms(tensors, math.inf)
-
-
-def copy_all(targets: Sequence[torch.Tensor], sources: Sequence[torch.Tensor]) -> None:
-    for group in _groups(sources):
-        torch._foreach_copy_([targets[at] for at in group], [sources[at] for at in group])

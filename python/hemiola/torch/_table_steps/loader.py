@@ -18,6 +18,7 @@ import torch
 
 from ..._base.errors import error_with_code
 from ..._core import Error
+from .._devices.summaries import checked_weight
 from .._devices.transfers import numbers
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
@@ -203,13 +204,14 @@ class _TableStep(Step):
         gradients = MeanGradients(list(self._training.replica.parameters.values()))
         sums: list[float] = []
         for index, batch in enumerate(self._batches):
-            self.micro_batch, self._weight, self._values = index, -1.0, []
+            self.micro_batch, self._values = index, []
+            self._weight = len(data.micro_batch(share, index))
             seed_generators(derive_key(data.key, "compute", share.positions, index))
             tables.begin_micro_batch(batch)
             yield batch
             self.micro_batch = None
             self._training.replica.require_still_frozen()
-            weight = self._weight if self._weight >= 0 else len(data.micro_batch(share, index))
+            weight = checked_weight(float(self._weight))
             tables.end_micro_batch(weight)
             gradients.take(weight)
             self.total_weight += weight

@@ -24,8 +24,8 @@ from ..._core import version
 _PROGRAM = "hemiola.torch.self_test._program"
 _TRAINER_PROGRAM = "hemiola.transformers._self_test"
 _TIMEOUT_SECONDS = 900
-# Of a step. "all-reduce" is the rest, with the wait for others, and without what DDP overlaps.
-_PARTS = ("compute", "add", "download", "all-reduce", "upload", "update")
+# Of a step. "exchange" is the rest, with the wait for others, and without what DDP overlaps.
+_PARTS = ("compute", "add", "exchange", "update")
 # How far the weights' changes may be apart, relative to their size.
 _ROUNDING = {"float32": 0.02, "bfloat16": 0.25}
 

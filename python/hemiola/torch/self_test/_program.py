@@ -16,7 +16,6 @@ import torch
 from torch import nn
 
 from .._devices.choice import device
-from .._devices.device_sum import DeviceSum
 from .._devices.hashes import combine_hashes, hash_each
 from .._devices.transfers import wait_for
 from .._join import join
@@ -102,8 +101,6 @@ def _hemiola_steps(plan: Plan, model: nn.Module, optimizer: torch.optim.Optimize
     with join(model, optimizer, name="self-test", scheme=plan.scheme, compress=plan.compress,
               sum_on_device=plan.sum_on_device) as run:
         watch.measure_calls(run._stepper, "contribute", "add")
-        watch.measure_calls(DeviceSum, "download", "download")
-        watch.measure_calls(run._stepper, "commit", "upload")
         forward: Callable[..., Any] = (
             torch.compile(model, backend=plan.backend, mode=plan.compile_mode) if plan.compiles
             else model)
@@ -154,7 +151,7 @@ def _time(plan: Plan, steps: Iterator[None], optimizer: torch.optim.Optimizer,
             times.append(watch.now())
             watch.is_running = len(times) == 2
     if plan.loop != "plain":
-        watch.seconds["all-reduce"] = max(times[2] - times[1] - sum(watch.seconds.values()), 0)
+        watch.seconds["exchange"] = max(times[2] - times[1] - sum(watch.seconds.values()), 0)
     tokens = plan.steps * _MICRO_BATCHES * plan.nodes * _EXAMPLES * plan.tokens
     return ({part: seconds / plan.steps for part, seconds in watch.seconds.items()}
             | {"tokens_per_second": tokens / (times[1] - times[0])})

@@ -1,0 +1,82 @@
+"""Tells the engine what a micro-batch has yielded, as soon as its devices have finished it."""
+
+import contextlib
+import itertools
+import math
+import queue
+import threading
+from collections.abc import Sequence
+
+import numpy as np
+import torch
+
+from ..._core import DeviceLink, Error, MicroBatchSummary
+from .transfers import sleeping_event
+
+type Number = float | torch.Tensor  # a tensor has no dimensions, and is on an accelerator
+# The numbers of some tensors, and a vector with the largest magnitude of each.
+Maxima = tuple[Sequence[int], torch.Tensor]
+
+
+def checked_weight(weight: float) -> float:
+    if not 0 <= weight < math.inf:
+        raise Error(f"step.weight() was given {weight}, but needs a number of 0 or more")
+    return weight
+
+
+class _Pending:
+    def __init__(self, summary: MicroBatchSummary, maxima: Sequence[Maxima], weight: Number,
+                 values: Sequence[Number]) -> None:
+        devices = {value.device for value in (weight, *values, *(vector for _, vector in maxima))
+                   if isinstance(value, torch.Tensor) and not value.is_cpu}
+        self.summary = summary
+        self.maxima = [(numbers, vector.to("cpu", non_blocking=True)) for numbers, vector in maxima]
+        self.numbers = [value.to("cpu", non_blocking=True) if isinstance(value, torch.Tensor)
+                        else value for value in (weight, *values)]
+        self.events = list(map(sleeping_event, devices))
+
+
+class Summaries:
+    """The program completes a summary when it waits for it. A thread does so if it has stalled.
+
+    From `first_buffer` on, a tensor that is all zero counts as unused.
+    """
+
+    def __init__(self, tensors: int, first_buffer: int) -> None:
+        self._tensors = tensors
+        self._first_buffer = first_buffer
+        self._numbers = itertools.count()
+        self._pending: dict[int, _Pending] = {}
+        self._queue: queue.SimpleQueue[int | None] = queue.SimpleQueue()
+        threading.Thread(target=self._serve, name="hemiola summaries", daemon=True).start()
+
+    def begin(self, link: DeviceLink, maxima: Sequence[Maxima], weight: Number,
+              values: Sequence[Number]) -> None:
+        """Must precede each contribution through the link."""
+        number = next(self._numbers)
+        self._pending[number] = _Pending(link.make_summary(number), maxima, weight, values)
+        self._queue.put(number)
+
+    def complete(self, number: int) -> None:
+        if not (pending := self._pending.get(number)):
+            return
+        for event in pending.events:
+            event.synchronize()
+        if number not in self._pending:
+            return
+        largest = np.full(self._tensors, -1, np.float32)
+        for numbers, vector in pending.maxima:
+            largest[numbers] = vector.float().numpy()
+        of_buffers = largest[self._first_buffer:]
+        of_buffers[of_buffers == 0] = -1
+        weight, *values = map(float, pending.numbers)
+        pending.summary.set(checked_weight(weight), values, largest)
+        self._pending.pop(number, None)
+
+    def close(self) -> None:
+        self._queue.put(None)
+
+    def _serve(self) -> None:
+        for number in iter(self._queue.get, None):
+            with contextlib.suppress(Exception):  # the program meets it too, and can say where
+                self.complete(number)
