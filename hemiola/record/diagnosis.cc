@@ -88,10 +88,14 @@ class Examination {
     examine_stalls();
     examine_blocking();
     examine_other_work();
+    examine_overhead();
     std::ranges::stable_sort(findings_, std::greater(), importance);
     // What a refused node would have contributed is not known, so measured causes come first.
     if (!facts_.refused.empty()) findings_.push_back(refusal());
     if (findings_.empty()) findings_.push_back(healthy());
+    if (has_micro_batches() && findings_[0].cause != Bottleneck::none &&
+        findings_[0].cause != Bottleneck::overhead)
+      findings_[0].evidence.push_back(own_cost() + ".");
     if (const std::string crowded = crowded_host(); !crowded.empty()) {
       findings_[0].evidence.push_back(crowded);
     }
@@ -103,6 +107,7 @@ class Examination {
   void examine_stalls();
   void examine_blocking();
   void examine_other_work();
+  void examine_overhead();
   Finding slow_node(uint32_t id, double speed) const;
   Finding slow_between_steps(uint32_t id) const;
   std::vector<Link> links_with_data() const;
@@ -134,6 +139,15 @@ class Examination {
     const double in_batch = all_.step_times.micro_batches_per_step;
     return facts_.scheme.starts_with("exact") && in_batch > 0 ? in_batch : HUGE_VAL;
   }
+  bool has_micro_batches() const { return all_.step_times.batches > 0; }
+  // The share of the time that counts as computing, but was Hemiola's.
+  double overhead() const {
+    const StepTimes& times = all_.step_times;
+    return std::min(
+        share_of_job(times.adding_seconds + times.copying_seconds + times.checking_seconds),
+        all_.share(Activity::computing));
+  }
+  std::string own_cost() const;
   std::string on_host(uint32_t node) const;
   std::string crowded_host() const;
   // These schemes already send only a part of the model, so another scheme would be no improvement.
@@ -532,6 +546,30 @@ void Examination::examine_other_work() {
           "new process that has not warmed up.");
 }
 
+// Waiting for a slower node is not Hemiola's cost, and neither is saving, which any loop does.
+std::string Examination::own_cost() const {
+  const StepTimes& times = all_.step_times;
+  const auto [largest, part] = std::max<std::pair<double, std::string_view>>(
+      {{times.adding_seconds, "adding gradients"},
+       {times.copying_seconds, "copying results into the model"},
+       {times.checking_seconds, "checking the model"},
+       {all_.usage[Activity::communicating], "communicating"}});
+  return fmt::format(
+      "Hemiola itself took {} of the workers' time, and its largest part was {} ({})",
+      percent(overhead() + all_.share(Activity::communicating)), part,
+      percent(share_of_job(largest)));
+}
+
+void Examination::examine_overhead() {
+  if (overhead() < kHighOtherWorkShare) return;
+  findings_.push_back(
+      {.cause = Bottleneck::overhead,
+       .cost = overhead(),
+       .sentence = own_cost() + ".",
+       .advice = "Most of that does not grow with the examples, so use larger micro-batches. On a "
+                 "GPU, look for a warning that gradients are summed on the CPU."});
+}
+
 Finding Examination::refusal() const {
   const size_t others = facts_.refused.size() - 1;
   return {
@@ -544,11 +582,12 @@ Finding Examination::refusal() const {
 }
 
 Finding Examination::healthy() const {
-  const double working = all_.share(Activity::computing) + all_.share(Activity::evaluating);
+  const double working =
+      all_.share(Activity::computing) + all_.share(Activity::evaluating) - overhead();
   Finding finding{
       .sentence = fmt::format(
-          "No node or link held this run back: the workers computed for {} of their time.",
-          percent(working))};
+          "No node or link held this run back: the workers computed for {} of their time{}.",
+          percent(working), has_micro_batches() ? "; " + own_cost() : "")};
   if (job_.nodes.size() > 1) {
     finding.evidence = {fmt::format("They communicated for {} and waited for each other for {}.",
                                     percent(all_.share(Activity::communicating)),

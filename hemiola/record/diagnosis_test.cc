@@ -27,6 +27,21 @@ TEST(Diagnosis, Names_a_slow_node_and_its_host) {
             "same work, and the others waited 3 % of their time for it.");
 }
 
+TEST(Diagnosis, What_Hemiola_itself_takes_does_not_count_as_computing) {
+  RunRecord run = three_equal_nodes();
+  for (ProcessRecord& process : run.processes) {
+    process.step_times.batches = 10;
+    process.step_times.adding_seconds = 5;
+    process.step_times.copying_seconds = 2;
+  }
+  EXPECT_EQ(diagnose(parse_record(to_text(to_json(run)), "the record")).findings[0].sentence,
+            "No node or link held this run back: the workers computed for 93 % of their time; "
+            "Hemiola itself took 7 % of the workers' time, and its largest part was adding "
+            "gradients (5 %).");
+  for (ProcessRecord& process : run.processes) process.step_times.copying_seconds = 40;
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::overhead);
+}
+
 TEST(Diagnosis, A_run_that_has_long_waited_for_a_newcomer_is_not_called_healthy) {
   RunRecord run = three_equal_nodes();
   run.processes[0].incidents = {{Incident::Kind::joined, 5, 1, 20},

@@ -12,6 +12,7 @@ const CAUSE_TITLES = {
   saving: "Saving",
   node_changes: "Membership changes",
   refusal: "Refused nodes",
+  overhead: "Hemiola's overhead",
 };
 
 const stateBadge = (run) => element(`span.badge.${run.state}`, run.state);

@@ -25,10 +25,11 @@ enum class Bottleneck : uint8_t {
   saving,        // writing checkpoints or the model has taken at least 30 % of the time
   node_changes,  // adapting to nodes that failed, left or joined took at least 30 % of the time
   refusal,       // RunFacts::refused is not empty
+  overhead,      // adding, copying and checking have taken at least 30 % of the time
 };
-inline constexpr std::array<std::string_view, 11> kBottleneckNames = {
+inline constexpr std::array<std::string_view, 12> kBottleneckNames = {
     "none",        "slow_node",  "stalls", "slow_link",    "hot_row", "small_steps",
-    "uneven_work", "evaluation", "saving", "node_changes", "refusal"};
+    "uneven_work", "evaluation", "saving", "node_changes", "refusal", "overhead"};
 
 struct Finding {
   Bottleneck cause = Bottleneck::none;
