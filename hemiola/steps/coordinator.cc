@@ -264,7 +264,7 @@ bool Coordinator::is_audit_due(Instant now) const {
     return false;
   if (std::ranges::any_of(unaudited_, [this](NodeId node) { return !barrier_.is_late(node); }))
     return true;
-  double slowest = 0;
+  double slowest = longest_answer_.seconds();
   for (NodeId node{0}; node.value < nodes_; ++node.value)
     slowest = std::max(slowest, scheduler_.speed_of(node).seconds());
   return (now - last_audit_).seconds() * options_.tuning.audit_budget >=
@@ -274,6 +274,7 @@ bool Coordinator::is_audit_due(Instant now) const {
 void Coordinator::begin_audit(const std::vector<NodeId>& released, Instant now, Outbox& out) {
   audit_.emplace(jury_, barrier_.hashes(), open_.step, barrier_.position()->micro_batches, out);
   last_audit_ = now;
+  longest_answer_ = {};
   idle_after_audit_ = {released.begin(), released.end()};
   std::erase_if(unaudited_, [this](NodeId node) { return !barrier_.is_late(node); });
 }
@@ -284,6 +285,7 @@ void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, 
   scheduler_.set_speed(node, speed);
   if (!audit_ || !audit_->is_open())
     return second_opinions_.on_answer(node, std::move(answer), out);
+  if (is_warm_) longest_answer_ = std::max(longest_answer_, answer.spent);
   // It need not wait for the others, because its sum would be dropped with it.
   if (idle_after_audit_.erase(node) > 0) scheduler_.set_idle(node);
   if (is_audit_of_newcomers() && !newcomers_.contains(node) && !waits_for_newcomers_since_)

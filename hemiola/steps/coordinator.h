@@ -111,6 +111,8 @@ class Coordinator {
   bool are_audits_useful_ = true;
   Instant last_audit_;  // or when the generation began
   uint32_t rounds_of_last_audit_ = 1;
+  // Of the last audit, unless that was a warm-up too. It includes the download from a device.
+  Duration longest_answer_;
 
   // The state of the open step.
   StepSample sample_;

@@ -395,7 +395,7 @@ struct Cost {
   uint64_t audits = 0, hashes = 0;
 };
 
-Cost cost_of(int nodes, uint32_t check_every) {
+Cost cost_of(int nodes, uint32_t check_every, double seconds_to_download = 0) {
   Cost cost;
   const Config config{.nodes = nodes,
                       .writes_files = false,
@@ -412,6 +412,7 @@ Cost cost_of(int nodes, uint32_t check_every) {
     for ([[maybe_unused]] const uint64_t step : exact.steps(320)) {
       for ([[maybe_unused]] const uint32_t index : exact.micro_batches(32)) {
         cost.audits += exact.is_audit();
+        if (exact.is_audit()) run.spend(seconds_to_download);
         exact.contribute({.tensors = {{&gradient, 1}}, .examples = 1});
       }
     }
@@ -429,6 +430,12 @@ TEST(Audits, They_cost_four_nodes_less_than_a_hundredth_of_their_time_and_a_lone
   // With more comparisons, there is an audit for each 100 micro-batches of a node.
   EXPECT_LE(cost_of(4, 1).audits, 4 + 320 * 32 / 100u);
   EXPECT_EQ(alone.audits + alone.hashes, 0u);
+}
+
+// The first audit belongs to the start, and the second shows what one costs.
+TEST(Audits, They_are_rarer_if_the_download_of_a_gradient_takes_long) {
+  const double download = 0.1, seconds = cost_of(4, 1'000).seconds;
+  EXPECT_LT(cost_of(4, 1, download).seconds - cost_of(4, 1).seconds, 2 * download + 0.01 * seconds);
 }
 
 struct Drift {
