@@ -227,7 +227,7 @@ TEST(AverageGroups, Overwriting_members_that_were_not_ready_moves_the_mean) {
   for (uint64_t seed = 1; seed <= 80; ++seed) {
     Trial trial = groups_trial(seed);
     const AverageRule& rule = trial.options.rule;
-    if (rule.quorum >= first_plan(trial.workers(), rule.members).groups[0].size()) continue;
+    if (rule.quorum >= first_plan(Pools(trial.workers()), rule.members).groups[0].size()) continue;
     trial.options.sabotage = AverageSabotage::overwrites_late_members;
     ++attempts;
     caught += drift_of_the_mean(trial) > 1e-3;
@@ -396,6 +396,83 @@ TEST(AverageGroups, Regrouping_puts_the_slow_workers_together_and_doubles_the_th
   }
   printf("steps/s: groups as they were %.0f, by speed %.0f\n", speed[0], speed[1]);
   EXPECT_GT(speed[1], 2 * speed[0]);
+}
+
+// Machines with 2, 4 and 6 nodes, whose numbers are mixed. Every third worker is slow.
+Trial groups_on_machines(uint64_t seed) {
+  Trial trial = plain_trial(seed % 4 == 0 ? "groups(4, 3)" : "groups(2, 2)", 12);
+  trial.seed = seed;
+  trial.machines = {2, 2, 4, 4, 4, 4, 6, 6, 6, 6, 6, 6};
+  Random random(seed);
+  shuffle(trial.machines, random);
+  trial.has_tiny_chunks = one_seed_in_five(seed);
+  trial.options.group_regroup_every = 4;
+  trial.step_duration = [](WorkerId w, uint32_t) { return milliseconds(w.value % 3 == 0 ? 5 : 1); };
+  return trial;
+}
+
+uint64_t network_bytes_of_rounds(Result result) {
+  EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
+  EXPECT_GT(result.network_bytes[Kind::block_mean], 0u) << "the machines have not traded";
+  uint64_t bytes = 0;
+  for (const Kind kind : {Kind::member_ready, Kind::begin_round, Kind::block, Kind::block_delta})
+    bytes += result.network_bytes[kind];
+  return bytes;
+}
+
+TEST(AverageGroups, No_round_crosses_the_network_even_after_a_replacement_or_a_regrouping) {
+  uint32_t regroupings = 0;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    SCOPED_TRACE(seed);
+    Trial trial = groups_on_machines(seed);
+    bool has_regrouped = false;
+    on_every_event(trial, [&](const GroupRounds& rounds) {
+      has_regrouped |= rounds.plan(rounds.first()).number > 0;
+    });
+    EXPECT_EQ(network_bytes_of_rounds(run(trial)), 0u);
+    regroupings += has_regrouped;
+
+    trial.deadline = Instant{milliseconds(15).ns};
+    const auto lost = static_cast<uint32_t>(seed % trial.nodes);
+    EXPECT_EQ(network_bytes_of_rounds(
+                  run(after_change(trial, run(trial), {lost}, {trial.machines[lost]}))),
+              0u);
+  }
+  EXPECT_GE(regroupings, 10u);
+  Trial control = groups_on_machines(1);
+  control.hides_machines = true;
+  EXPECT_GT(network_bytes_of_rounds(run(control)), 0u);
+}
+
+// The groups then differ in size by more than one.
+TEST(AverageGroups, On_any_machines_the_mean_is_preserved) {
+  for (uint64_t seed = 1; seed <= 60; ++seed) {
+    Trial trial = groups_trial(seed);
+    for (uint32_t n = 0; n < trial.nodes; ++n) trial.machines.push_back(mix(seed, n) % 4);
+    EXPECT_LT(drift_of_the_mean(trial), 1e-5) << seed;
+  }
+}
+
+TEST(AverageGroups, The_survivors_of_a_node_or_a_machine_converge_to_their_mean) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    Trial trial = groups_on_machines(seed);
+    set_random_initial_values(trial);
+    trial.deadline = Instant{microseconds(5000 + 700 * static_cast<int64_t>(seed)).ns};
+    const Result before = run(trial);
+    std::vector<uint32_t> lost;
+    for (uint32_t n = 0; n < trial.nodes; ++n) {
+      if (seed <= 4 ? n == seed : trial.machines[n] == trial.machines[seed]) lost.push_back(n);
+    }
+    trial = after_change(trial, before, lost);
+    trial.apply_step = nullptr;
+    trial.steps = 150;
+    std::vector<std::vector<float>> survivors;
+    for (const auto& set : trial.takes_over) {
+      const std::span<float> values = set->of(set->place().first_worker()).values();
+      survivors.emplace_back(values.begin(), values.end());
+    }
+    EXPECT_LT(run(trial).max_distance_from(mean_of(survivors)), 1e-2) << seed;
+  }
 }
 
 // Without the timeout the round waits for the stalled member. No update is lost in either case.

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstring>
 #include <stdexcept>
+#include <utility>
 
 #include "hemiola/average/replicas/calls.h"
 #include "tests/support/largest_error.h"
@@ -14,14 +15,15 @@ namespace {
 struct Job {
   const Trial& trial;
   Result& result;
-  std::vector<std::unique_ptr<ReplicaSet>> sets;
-  std::vector<const AverageStateMachine*> machines;
+  std::vector<std::shared_ptr<ReplicaSet>> sets;
+  std::vector<AverageStateMachine*> machines;
   std::vector<const Strategy*> strategies;  // empty until all nodes have one
   std::vector<std::vector<float>> memory;   // by worker, if replicas are borrowed
   std::vector<size_t> in_flight;            // bytes, by sender and receiver
   uint32_t barrier_arrivals = 0;
 
   void find_strategies() {
+    strategies.clear();
     for (const AverageStateMachine* machine : machines) strategies.push_back(&machine->strategy());
   }
 };
@@ -44,11 +46,19 @@ class SendInterceptor : public StateMachine {
       result.largest_message = std::max(result.largest_message, send.body.size());
       in_flight(self_, send.to) += send.body.size();
       result.max_in_flight = std::max(result.max_in_flight, in_flight(self_, send.to));
+      if (machine_of(self_) == machine_of(send.to)) continue;
+      result.network_bytes[send.kind] += send.body.size();
+      result.network_bytes_from[machine_of(self_)] += send.body.size();
     }
+    // The mean at the start of a generation ends with a new strategy.
+    if (!job_.trial.takes_over.empty()) job_.find_strategies();
     if (job_.trial.alter_messages) job_.trial.alter_messages(out.sends, first);
   }
 
  private:
+  uint64_t machine_of(NodeId node) const {
+    return job_.trial.machines.empty() ? node.value : job_.trial.machines[node.value];
+  }
   size_t& in_flight(NodeId from, NodeId to) {
     return job_.in_flight[from.value * job_.trial.nodes + to.value];
   }
@@ -254,6 +264,22 @@ void resume(const Trial& trial, ReplicaSet& set, AverageStateMachine& machine) {
   machine.resume(trial.resumes_state ? &fields : nullptr);
 }
 
+std::unique_ptr<AverageStateMachine> make_state_machine(Job& job, const Place& place) {
+  const Trial& trial = job.trial;
+  const bool is_later = !trial.takes_over.empty();
+  std::shared_ptr<ReplicaSet> set = is_later ? trial.takes_over[place.self.value] : nullptr;
+  if (!set) {
+    set = make_replicas(job, place);
+    if (is_later) set->on_joining_running_job();
+  }
+  set->move_to(place, trial.hides_machines ? std::vector<uint64_t>() : trial.machines);
+  auto machine = std::make_unique<AverageStateMachine>(*set, is_later);
+  if (!trial.resumes_from.empty()) resume(trial, *set, *machine);
+  job.sets.push_back(set);
+  job.machines.push_back(machine.get());
+  return machine;
+}
+
 }  // namespace
 
 double Result::mean(size_t at) const {
@@ -295,10 +321,7 @@ Result run(const Trial& trial) {
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < trial.nodes; ++n) {
     const Place place{NodeId{n}, trial.nodes, trial.workers_per_node};
-    job.sets.push_back(make_replicas(job, place));
-    auto machine = std::make_unique<AverageStateMachine>(*job.sets.back());
-    if (!trial.resumes_from.empty()) resume(trial, *job.sets.back(), *machine);
-    job.machines.push_back(machine.get());
+    auto machine = make_state_machine(job, place);
     auto core = std::make_unique<NodeCore>(NodeId{n});
     core->add(StateMachineId::average,
               std::make_unique<SendInterceptor>(std::move(machine), job, NodeId{n}));
@@ -306,7 +329,7 @@ Result run(const Trial& trial) {
     membership.members.push_back({NodeId{n}, "sim", trial.workers_per_node, place.first_worker()});
   }
   if (trial.borrowed_arrays == 0) job.find_strategies();
-  world.start_without_cluster(membership);
+  world.start_without_cluster(membership, !trial.takes_over.empty());
   result.outcome = world.run();
   for (uint32_t n = 0; n < job.strategies.size(); ++n) {
     const Strategy& strategy = *job.strategies[n];
@@ -319,7 +342,28 @@ Result run(const Trial& trial) {
       result.values.emplace_back(values.begin(), values.end());
     }
   }
+  if (!result.outcome.finished && trial.borrowed_arrays == 0 &&
+      result.outcome.end >= trial.deadline) {
+    for (AverageStateMachine* machine : job.machines) machine->prepare_handover();
+    result.handed_over = job.sets;
+  }
   return result;
+}
+
+Trial after_change(Trial trial, const Result& before, const std::vector<uint32_t>& lost,
+                   const std::vector<uint64_t>& joining) {
+  const std::vector<uint64_t> machines = std::exchange(trial.machines, {});
+  trial.takes_over.clear();
+  for (uint32_t n = 0; n < trial.nodes; ++n) {
+    if (std::ranges::contains(lost, n)) continue;
+    trial.machines.push_back(machines.at(n));
+    trial.takes_over.push_back(before.handed_over.at(n));
+  }
+  trial.machines.append_range(joining);
+  trial.nodes = static_cast<uint32_t>(trial.machines.size());
+  trial.takes_over.resize(trial.nodes);
+  trial.deadline = Trial().deadline;
+  return trial;
 }
 
 std::vector<std::vector<float>> set_random_initial_values(Trial& trial) {

@@ -31,6 +31,8 @@ struct Trial {
   uint64_t seed = 1;
   uint32_t nodes = 4;
   uint32_t workers_per_node = 1;
+  std::vector<uint64_t> machines;  // by node; empty if each has its own
+  bool hides_machines = false;     // from the engine, as a negative control
   AverageOptions options;
   // Together they must have `floats` numbers, in rows that need no padding, such as those shorter
   // than 15 or a multiple of 16. Empty: a single table.
@@ -46,6 +48,8 @@ struct Trial {
   std::vector<Checkpoint> resumes_from;
   // Whether the state of the Strategy is restored too, and not only the replicas.
   bool resumes_state = true;
+  // By node, if this run is a later generation: see after_change(). Null for a new node.
+  std::vector<std::shared_ptr<ReplicaSet>> takes_over;
 
   // If it is not 0, the replicas are borrowed, and each consists of this many arrays. run() throws
   // if the engine writes to them while their worker computes. In about half of the steps they are
@@ -98,6 +102,9 @@ struct Result {
   // Strategy::reasons(), summed over all nodes.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
+  // By kind: the bytes that machines have sent to other machines. The same by sending machine.
+  std::map<Kind, uint64_t> network_bytes;
+  std::map<uint64_t, uint64_t> network_bytes_from;
   // In bytes. `max_in_flight` is the peak on any one connection, and is meaningful only without
   // faults.
   size_t largest_message = 0, max_in_flight = 0;
@@ -105,6 +112,8 @@ struct Result {
   // before any step.
   std::vector<std::vector<std::vector<float>>> after_means;
   std::vector<Checkpoint> checkpoints;  // by node; not filled in if replicas are borrowed
+  // By node, if the run has stopped at its deadline and the replicas are not borrowed.
+  std::vector<std::shared_ptr<ReplicaSet>> handed_over;
 
   // The mean of element `at` over all workers' final replicas.
   double mean(size_t at) const;
@@ -118,6 +127,11 @@ inline bool one_seed_in_five(uint64_t seed) { return mix(seed, 0x3c) % 5 == 0; }
 
 // Simulates the job. Exceptions from a worker or from Trial::after_event propagate to the caller.
 Result run(const Trial& trial);
+
+// Returns the trial of the generation that follows `before`, which has stopped at its deadline.
+// The nodes in `lost` have failed, and a new node joins on each of the machines in `joining`.
+Trial after_change(Trial trial, const Result& before, const std::vector<uint32_t>& lost,
+                   const std::vector<uint64_t>& joining = {});
 
 // Sets trial.apply_step so that each worker adds random whole numbers to its replica in its first
 // step, and nothing later. Returns these numbers by worker.

@@ -9,15 +9,17 @@ GroupRounds::GroupRounds(ReplicaGroup& replica_group)
       context_(make_link_codec_context(replica_group)),
       sender_(replica_group.place()) {
   const AverageOptions& options = replica_group.options();
-  const auto plan =
-      std::make_shared<const GroupPlan>(first_plan(replica_group.size(), options.rule.members));
+  const Place& place = replica_group.place();
+  const Pools pools = pools_of(place, MachineMap(place.nodes, replica_group.machine_ids()));
+  const auto plan = std::make_shared<const GroupPlan>(first_plan(pools, options.rule.members));
   workers_.reserve(replica_group.local().size());
   for (const WorkerId w : replica_group.local()) {
     workers_.push_back(
         {GroupMember(replica_group_, sender_, w, plan, context_.get()), {}, {}, 0, {}});
     reset_controller(workers_.back());
   }
-  if (replica_group.here(WorkerId{0})) speeds_.emplace(*plan, options.rule.quorum, options.seed);
+  if (replica_group.here(WorkerId{0}))
+    speeds_.emplace(*plan, pools, options.rule.quorum, options.seed);
 }
 
 GroupSettings GroupRounds::settings() const {

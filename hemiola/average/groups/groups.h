@@ -14,9 +14,9 @@
 // The deltas of a round or a trade add up to zero, whatever else has changed the values meanwhile,
 // so the mean over all workers is preserved.
 //
-// Controllers report step times to worker 0, which may answer with a new *plan* that regroups the
-// workers by speed. A group adopts it once no round or trade is in progress. Messages of older
-// plans are ignored.
+// A *plan* says who is in which group, and follows the machines (plan.h). Controllers report step
+// times to worker 0, which may answer with a new plan that regroups the workers by speed. A group
+// adopts it once no round or trade is in progress. Messages of older plans are ignored.
 #pragma once
 
 #include <memory>

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <numeric>
 #include <tuple>
 
@@ -15,6 +16,12 @@ namespace {
 constexpr uint64_t kTieBreakSalt = 0x9707;
 constexpr uint64_t kTradePartnerSalt = 0x7ade;
 
+Groups workers_by_pool(const Pools& pools) {
+  Groups workers(std::ranges::max(pools) + 1);
+  for (uint32_t w = 0; w < pools.size(); ++w) workers[pools[w]].push_back(w);
+  return workers;
+}
+
 }  // namespace
 
 uint32_t GroupPlan::group_of(WorkerId worker) const {
@@ -24,33 +31,44 @@ uint32_t GroupPlan::group_of(WorkerId worker) const {
   HEMIOLA_CHECK(false);
 }
 
-GroupPlan first_plan(uint32_t n, uint32_t members) {
-  HEMIOLA_CHECK(n > 0 && members > 0);
+Pools pools_of(const Place& place, const MachineMap& machines) {
+  Pools pools;
+  for (WorkerId worker{0}; worker.value < place.workers(); ++worker.value) {
+    const NodeId node = place.node_of(worker);
+    pools.push_back(machines.nodes_with(node).size() > 1 ? 1 + machines.machine_of(node) : 0);
+  }
+  return pools;
+}
+
+GroupPlan first_plan(const Pools& pools, uint32_t members) {
+  HEMIOLA_CHECK(!pools.empty() && members > 0);
   GroupPlan plan;
-  const uint32_t count = n / members + (n % members > 0);
-  for (uint32_t g = 0; g < count; ++g) {
-    const Block block = block_of(n, g, count);
-    plan.groups.emplace_back(block.count);
-    std::iota(plan.groups[g].begin(), plan.groups[g].end(), static_cast<uint32_t>(block.from));
+  for (const std::vector<uint32_t>& workers : workers_by_pool(pools)) {
+    const size_t count = (workers.size() + members - 1) / members;
+    for (size_t g = 0; g < count; ++g) {
+      const Block block = block_of(workers.size(), g, count);
+      const auto group = std::span(workers).subspan(block.from, block.count);
+      plan.groups.emplace_back(group.begin(), group.end());
+    }
   }
   return plan;
 }
 
-GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_seconds,
-                        uint64_t seed) {
-  GroupPlan plan{before.number + 1, {}};
-  std::vector<uint32_t> order(step_seconds.size());
-  std::iota(order.begin(), order.end(), 0u);
+GroupPlan plan_by_speed(const GroupPlan& before, const Pools& pools,
+                        std::span<const double> step_seconds, uint64_t seed) {
+  GroupPlan plan{before.number + 1, before.groups};
   const auto rank = [&](uint32_t w) {
     return std::tuple(step_seconds[w], mix(mix(seed, kTieBreakSalt), plan.number, w), w);
   };
-  std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) { return rank(a) < rank(b); });
-  auto next = order.begin();
-  for (const auto& group : before.groups) {
-    const auto end = next + static_cast<ptrdiff_t>(group.size());
-    plan.groups.emplace_back(next, end);
-    std::sort(plan.groups.back().begin(), plan.groups.back().end());
-    next = end;
+  Groups unplaced = workers_by_pool(pools);  // the fastest is last
+  for (auto& workers : unplaced) std::ranges::sort(workers, std::greater(), rank);
+  for (auto& group : plan.groups) {
+    std::vector<uint32_t>& workers = unplaced[pools[group[0]]];
+    for (uint32_t& member : group) {
+      member = workers.back();
+      workers.pop_back();
+    }
+    std::ranges::sort(group);
   }
   return plan;
 }
@@ -84,11 +102,11 @@ double steps_per_second(const GroupPlan& plan, uint32_t quorum,
   return sum;
 }
 
-Regrouping decide_regrouping(const GroupPlan& plan, uint32_t quorum,
+Regrouping decide_regrouping(const GroupPlan& plan, const Pools& pools, uint32_t quorum,
                              std::span<const double> step_seconds, uint64_t seed) {
   const auto shortest = std::min_element(step_seconds.begin(), step_seconds.end());
   if (shortest == step_seconds.end() || *shortest <= 0) return {{}, "not all speeds are known"};
-  GroupPlan candidate = plan_by_speed(plan, step_seconds, seed);
+  GroupPlan candidate = plan_by_speed(plan, pools, step_seconds, seed);
   const double gain = steps_per_second(candidate, quorum, step_seconds) /
                       steps_per_second(plan, quorum, step_seconds);
   const std::string reason =

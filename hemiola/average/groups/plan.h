@@ -9,7 +9,8 @@
 #include <tuple>
 #include <vector>
 
-#include "hemiola/core/types.h"
+#include "hemiola/average/replicas/machine_map.h"
+#include "hemiola/core/place.h"
 
 namespace hemiola {
 
@@ -27,15 +28,23 @@ struct GroupPlan {
   friend bool operator==(const GroupPlan&, const GroupPlan&) = default;
 };
 
-// Divides n workers into as few groups of at most `members` as possible, with sizes that differ by
-// at most one. Consecutive workers share a group, so the workers of one node tend to stay together.
-// REQUIRES: n > 0, members > 0.
-GroupPlan first_plan(uint32_t n, uint32_t members);
+// The number of each worker's *pool*. Only workers of the same pool share a group.
+using Pools = std::vector<uint32_t>;
 
-// A plan with the same group sizes in which workers of similar speed share a group. Ties are broken
-// at random. REQUIRES: `step_seconds` has the duration of a training step for each worker.
-GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_seconds,
-                        uint64_t seed);
+// Each machine with several nodes is a pool, so that the rounds of its groups do not cross the
+// network. The other machines form one pool together.
+Pools pools_of(const Place& place, const MachineMap& machines);
+
+// Divides each pool into as few groups of at most `members` as possible, with sizes that differ by
+// at most one. Consecutive workers share a group, so the workers of one node tend to stay together.
+// REQUIRES: there is a worker, and members > 0.
+GroupPlan first_plan(const Pools& pools, uint32_t members);
+
+// A plan with the same group sizes in which a pool's workers of similar speed share a group. Ties
+// are broken at random. REQUIRES: `step_seconds` has the duration of a training step for each
+// worker, and each group of `before` is within a pool.
+GroupPlan plan_by_speed(const GroupPlan& before, const Pools& pools,
+                        std::span<const double> step_seconds, uint64_t seed);
 
 // Whether each of the n workers is in exactly one group.
 bool valid_plan(const GroupPlan& plan, uint32_t n);
@@ -52,7 +61,7 @@ struct Regrouping {
 inline constexpr double kMinRegroupingSpeedup = 1.1;
 // Returns a new plan if grouping workers by speed is worthwhile, and the reason in either case. A
 // step time of 0 means that it has not been measured yet.
-Regrouping decide_regrouping(const GroupPlan& plan, uint32_t quorum,
+Regrouping decide_regrouping(const GroupPlan& plan, const Pools& pools, uint32_t quorum,
                              std::span<const double> step_seconds, uint64_t seed);
 
 struct GroupState {

@@ -13,7 +13,7 @@ namespace {
 TEST(GroupPlan, There_are_as_few_groups_as_possible_and_their_sizes_differ_by_at_most_one) {
   for (uint32_t n = 1; n <= 40; ++n) {
     for (uint32_t m = 1; m <= 12; ++m) {
-      const GroupPlan plan = first_plan(n, m);
+      const GroupPlan plan = first_plan(Pools(n), m);
       EXPECT_TRUE(valid_plan(plan, n));
       EXPECT_EQ(plan.groups.size(), (n + m - 1) / m);
       size_t least = n, most = 0;
@@ -28,27 +28,48 @@ TEST(GroupPlan, There_are_as_few_groups_as_possible_and_their_sizes_differ_by_at
 }
 
 TEST(GroupPlan, The_first_plan_groups_consecutive_workers) {
-  EXPECT_EQ(first_plan(5, 3).groups, (Groups{{0, 1}, {2, 3, 4}}));
-  EXPECT_EQ(first_plan(5, 3).group_of(WorkerId{3}), 1u);
-  EXPECT_EQ(first_plan(5, 3).controller(1), WorkerId{2});
+  EXPECT_EQ(first_plan(Pools(5), 3).groups, (Groups{{0, 1}, {2, 3, 4}}));
+  EXPECT_EQ(first_plan(Pools(5), 3).group_of(WorkerId{3}), 1u);
+  EXPECT_EQ(first_plan(Pools(5), 3).controller(1), WorkerId{2});
+}
+
+Pools pools_on(const std::vector<uint64_t>& machines, uint32_t workers_per_node = 1) {
+  const auto nodes = static_cast<uint32_t>(machines.size());
+  return pools_of({NodeId{0}, nodes, workers_per_node}, MachineMap(nodes, machines));
+}
+
+TEST(GroupPlan, Only_machines_with_a_single_node_share_groups) {
+  EXPECT_EQ(first_plan(pools_on({7, 8, 7, 9, 5, 9, 9, 9, 9, 9}), 4).groups,
+            (Groups{{1, 4}, {0, 2}, {3, 5, 6}, {7, 8, 9}}));
+  EXPECT_EQ(first_plan(pools_on({7, 8, 7}, 2), 4).groups, (Groups{{2, 3}, {0, 1, 4, 5}}));
+  EXPECT_EQ(pools_on({9, 3, 5, 4, 1}), Pools(5));
+  EXPECT_EQ(pools_on({9, 9, 9, 9, 9}), Pools(5));
+}
+
+TEST(GroupPlan, A_plan_by_speed_moves_no_worker_out_of_its_pool) {
+  const Pools pools = pools_on({1, 1, 1, 1, 2, 2, 2, 2});
+  const std::vector<double> seconds{1, 6, 1, 6, 6, 1, 6, 1};
+  EXPECT_EQ(plan_by_speed(first_plan(pools, 2), pools, seconds, 3).groups,
+            (Groups{{0, 2}, {1, 3}, {5, 7}, {4, 6}}));
+  EXPECT_FALSE(decide_regrouping(first_plan(pools, 4), pools, 4, seconds, 3).plan);
 }
 
 TEST(GroupPlan, A_plan_by_speed_groups_equally_fast_workers) {
   const std::vector<double> seconds{1, 6, 1, 6, 1, 6, 1, 6};
-  const GroupPlan plan = plan_by_speed(first_plan(8, 4), seconds, 3);
+  const GroupPlan plan = plan_by_speed(first_plan(Pools(8), 4), Pools(8), seconds, 3);
   EXPECT_EQ(plan.number, 1u);
   EXPECT_EQ(plan.groups, (Groups{{0, 2, 4, 6}, {1, 3, 5, 7}}));
-  EXPECT_EQ(plan, plan_by_speed(first_plan(8, 4), seconds, 3));
+  EXPECT_EQ(plan, plan_by_speed(first_plan(Pools(8), 4), Pools(8), seconds, 3));
 }
 
 TEST(GroupPlan, A_plan_by_speed_is_valid_and_keeps_the_group_sizes_for_any_speeds) {
   Random random(1);
   for (uint32_t n = 1; n <= 30; ++n) {
-    GroupPlan plan = first_plan(n, 1 + n % 5);
+    GroupPlan plan = first_plan(Pools(n), 1 + n % 5);
     for (int round = 0; round < 5; ++round) {
       std::vector<double> seconds;
       for (uint32_t w = 0; w < n; ++w) seconds.push_back(static_cast<double>(random.below(3)));
-      const GroupPlan next = plan_by_speed(plan, seconds, 7);
+      const GroupPlan next = plan_by_speed(plan, Pools(n), seconds, 7);
       ASSERT_TRUE(valid_plan(next, n));
       EXPECT_EQ(next.number, plan.number + 1);
       for (size_t g = 0; g < plan.groups.size(); ++g) {
@@ -69,22 +90,26 @@ TEST(GroupPlan, A_plan_is_valid_only_if_each_worker_is_in_exactly_one_sorted_non
 }
 
 TEST(GroupPlan, Steps_per_second_depend_on_the_slowest_member_that_is_waited_for) {
-  const GroupPlan plan = first_plan(4, 4);
+  const GroupPlan plan = first_plan(Pools(4), 4);
   const std::vector<double> seconds{1, 1, 1, 4};
   EXPECT_DOUBLE_EQ(steps_per_second(plan, 4, seconds), 1);
   EXPECT_DOUBLE_EQ(steps_per_second(plan, 3, seconds), 3.25);
 }
 
 TEST(GroupPlan, Workers_are_regrouped_only_when_it_is_worth_it) {
-  const GroupPlan plan = first_plan(8, 4);
-  const auto mixed = decide_regrouping(plan, 4, std::vector<double>{1, 6, 1, 6, 1, 6, 1, 6}, 1);
+  const GroupPlan plan = first_plan(Pools(8), 4);
+  const auto mixed =
+      decide_regrouping(plan, Pools(8), 4, std::vector<double>{1, 6, 1, 6, 1, 6, 1, 6}, 1);
   ASSERT_TRUE(mixed.plan);
   EXPECT_EQ(mixed.reason, "groups of equally fast workers would make 3.50 times the steps");
   EXPECT_FALSE(
-      decide_regrouping(*mixed.plan, 4, std::vector<double>{1, 6, 1, 6, 1, 6, 1, 6}, 1).plan);
+      decide_regrouping(*mixed.plan, Pools(8), 4, std::vector<double>{1, 6, 1, 6, 1, 6, 1, 6}, 1)
+          .plan);
   EXPECT_FALSE(
-      decide_regrouping(plan, 4, std::vector<double>{1, 1.02, 1, 1, 1, 1.03, 1, 1}, 1).plan);
-  const auto unknown = decide_regrouping(plan, 4, std::vector<double>{1, 6, 0, 6, 1, 6, 1, 6}, 1);
+      decide_regrouping(plan, Pools(8), 4, std::vector<double>{1, 1.02, 1, 1, 1, 1.03, 1, 1}, 1)
+          .plan);
+  const auto unknown =
+      decide_regrouping(plan, Pools(8), 4, std::vector<double>{1, 6, 0, 6, 1, 6, 1, 6}, 1);
   EXPECT_FALSE(unknown.plan);
   EXPECT_EQ(unknown.reason, "not all speeds are known");
 }

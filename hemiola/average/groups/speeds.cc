@@ -8,10 +8,12 @@
 
 namespace hemiola {
 
-GroupSpeeds::GroupSpeeds(GroupPlan plan, uint32_t quorum, uint64_t seed)
-    : plan_(std::move(plan)), quorum_(quorum), seed_(seed) {
-  for (const auto& group : plan_.groups) step_seconds_.resize(step_seconds_.size() + group.size());
-}
+GroupSpeeds::GroupSpeeds(GroupPlan plan, Pools pools, uint32_t quorum, uint64_t seed)
+    : plan_(std::move(plan)),
+      pools_(std::move(pools)),
+      quorum_(quorum),
+      seed_(seed),
+      step_seconds_(pools_.size()) {}
 
 bool GroupSpeeds::report(uint32_t plan, std::span<const StepTime> times) {
   for (const StepTime& t : times) {
@@ -22,7 +24,7 @@ bool GroupSpeeds::report(uint32_t plan, std::span<const StepTime> times) {
   for (const StepTime& t : times) {
     if (t.seconds > 0) step_seconds_[t.worker.value] = t.seconds;
   }
-  Regrouping decision = decide_regrouping(plan_, quorum_, step_seconds_, seed_);
+  Regrouping decision = decide_regrouping(plan_, pools_, quorum_, step_seconds_, seed_);
   reason_ = std::move(decision.reason);
   if (!decision.plan) return false;
   plan_ = std::move(*decision.plan);

@@ -17,7 +17,7 @@ struct StepTime {
 
 class GroupSpeeds {
  public:
-  GroupSpeeds(GroupPlan plan, uint32_t quorum, uint64_t seed);
+  GroupSpeeds(GroupPlan plan, Pools pools, uint32_t quorum, uint64_t seed);
 
   // Ignores the times unless `plan` is the number of the current plan. Returns true if they have
   // led to a new plan(), after which all speeds must be measured again. Throws InvalidMessage for
@@ -30,6 +30,7 @@ class GroupSpeeds {
 
  private:
   GroupPlan plan_;
+  const Pools pools_;
   const uint32_t quorum_;
   const uint64_t seed_;
   std::vector<double> step_seconds_;  // by worker

@@ -14,7 +14,7 @@ std::vector<StepTime> times(std::initializer_list<std::pair<uint32_t, float>> li
 }
 
 TEST(GroupSpeeds, Groups_change_once_all_speeds_are_known) {
-  GroupSpeeds speeds(first_plan(4, 2), 2, 1);
+  GroupSpeeds speeds(first_plan(Pools(4), 2), Pools(4), 2, 1);
   EXPECT_FALSE(speeds.report(0, times({{0, 1}, {1, 5}})));
   EXPECT_EQ(speeds.reason(), "not all speeds are known");
   EXPECT_FALSE(speeds.report(0, times({{2, 1}, {3, 0}})));
@@ -24,7 +24,7 @@ TEST(GroupSpeeds, Groups_change_once_all_speeds_are_known) {
 }
 
 TEST(GroupSpeeds, A_report_of_an_older_plan_changes_nothing) {
-  GroupSpeeds speeds(first_plan(4, 2), 2, 1);
+  GroupSpeeds speeds(first_plan(Pools(4), 2), Pools(4), 2, 1);
   speeds.report(0, times({{0, 1}, {1, 5}, {2, 1}, {3, 5}}));
   ASSERT_EQ(speeds.plan().number, 1u);
   EXPECT_FALSE(speeds.report(0, times({{0, 5}, {1, 1}, {2, 1}, {3, 5}})));
@@ -36,7 +36,7 @@ TEST(GroupSpeeds, A_report_of_an_older_plan_changes_nothing) {
 }
 
 TEST(GroupSpeeds, An_invalid_step_time_or_an_unknown_worker_is_rejected) {
-  GroupSpeeds speeds(first_plan(4, 2), 2, 1);
+  GroupSpeeds speeds(first_plan(Pools(4), 2), Pools(4), 2, 1);
   EXPECT_THROW(speeds.report(0, times({{4, 1}})), InvalidMessage);
   EXPECT_THROW(speeds.report(0, times({{0, -1}})), InvalidMessage);
   EXPECT_THROW(speeds.report(0, times({{0, std::numeric_limits<float>::quiet_NaN()}})),

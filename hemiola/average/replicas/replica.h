@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "hemiola/average/replicas/options.h"
@@ -135,7 +136,12 @@ class ReplicaSet {
   const ReplicaLayout& layout() const { return layout_; }
 
   // After a membership change the workers keep their replicas and get new WorkerIds.
-  void move_to(Place place) { place_ = place; }
+  void move_to(Place place, std::vector<uint64_t> machine_ids = {}) {
+    place_ = place;
+    machine_ids_ = std::move(machine_ids);
+  }
+  // The FailureDomain::machine of each participant. Empty if each has a machine of its own.
+  std::span<const uint64_t> machine_ids() const { return machine_ids_; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
   bool lacks_model() const { return lacks_model_; }
   void on_model_received() { lacks_model_ = false; }
@@ -169,6 +175,7 @@ class ReplicaSet {
 
  private:
   Place place_;
+  std::vector<uint64_t> machine_ids_;
   AverageOptions options_;
   ReplicaLayout layout_;
   std::vector<std::unique_ptr<Replica>> replicas_;

@@ -32,6 +32,7 @@ class ReplicaGroup {
 
   const Place& place() const { return replicas_.place(); }
   const AverageOptions& options() const { return replicas_.options(); }
+  std::span<const uint64_t> machine_ids() const { return replicas_.machine_ids(); }
   uint32_t size() const { return place().workers(); }
   bool here(WorkerId worker) const { return replicas_.here(worker); }
   NodeId node_of(WorkerId worker) const { return place().node_of(worker); }

@@ -27,6 +27,13 @@ Roster roster_of(const Membership& membership, uint32_t first_nodes) {
   return roster;
 }
 
+std::vector<uint64_t> machine_ids_of(const Membership& membership) {
+  std::vector<uint64_t> ids;
+  for (size_t position = 0; position < membership.participants(); ++position)
+    ids.push_back(membership.participant(position).domain.machine);
+  return ids;
+}
+
 }  // namespace
 
 NodeState::NodeState(const EngineConfig& config,
@@ -183,7 +190,7 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
   if (before_training && !is_new_node && !is_borrowed) {
     replicas_ = std::make_unique<ReplicaSet>(declared_.specs(), place, replicas_->options());
   }
-  replicas_->move_to(place);
+  replicas_->move_to(place, machine_ids_of(membership));
   if (!before_training && is_new_node) replicas_->on_joining_running_job();
   auto machine = std::make_unique<AverageStateMachine>(*replicas_, !before_training);
   if (before_training && resumed && is_borrowed) load_borrowed_replicas(*resumed);
@@ -232,7 +239,7 @@ Drain NodeState::drain(std::span<const NodeId> nodes) {
 // No worker runs here any more. The state machines only hand the node's state to the others.
 void NodeState::leave(NodeCore& core) {
   if (!replicas_) return;
-  replicas_->move_to(tables_->place());
+  replicas_->move_to(tables_->place(), machine_ids_of(membership_));
   if (replicas_->is_borrowed()) {  // they are not sent, because the program may be using them
     return core.replace(StateMachineId::average, std::make_unique<AverageStateMachine>(*replicas_));
   }
