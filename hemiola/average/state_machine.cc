@@ -30,7 +30,7 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_c
       replica_group_(replicas),
       streams_(replicas.place().participants(), 0, Kind::average_acked),
       mean_(replicas.place(), kLaneOfMean, replicas.values(), nullptr, 0,
-            replicas.options().chunking.values) {
+            replicas.options().chunking.values, replicas.machine_ids()) {
   if (replicas.is_borrowed()) {
     require_codec_fits(replicas.options().rule, replicas.options().codec);
     mean_in_place_.emplace(replicas);

@@ -17,6 +17,8 @@ class StateFields {
 
   virtual void number(std::string_view name, uint64_t& value) = 0;
   virtual void number(std::string_view name, double& value) = 0;
+  // Whether a checkpoint is being loaded that was written before this number existed.
+  virtual bool lacks_number(std::string_view) const { return false; }
   // For an array whose length depends only on the job's settings.
   virtual void floats(std::string_view name, std::span<float> values) = 0;
   // For an array of any length. Loading resizes it to the length that was saved.

@@ -22,6 +22,9 @@ class SavedStrategyState final : public StateFields {
 
   void number(std::string_view name, uint64_t& value) override { read(name, value); }
   void number(std::string_view name, double& value) override { read(name, value); }
+  bool lacks_number(std::string_view name) const override {
+    return !file_.metadata().contains("average." + std::string(name));
+  }
   void floats(std::string_view name, std::span<float> values) override {
     const auto bytes = data(name);
     if (bytes.size() != values.size_bytes()) throw_missing_field(name);

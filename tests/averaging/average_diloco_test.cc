@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <cmath>
+#include <ranges>
 
 #include "hemiola/average/schemes/diloco.h"
 #include "hemiola/sim/faults.h"
@@ -13,6 +14,7 @@ namespace {
 
 const char* const kDilocoCodecs[] = {"none",        "bf16",      "quantise(8)", "quantise(4)",
                                      "quantise(2)", "topk(0.1)", "sign"};
+const std::vector<uint64_t> kUnequalMachines = {1, 2, 1, 3, 1, 2};  // by node
 
 // Workers of equal speed, whose steps take much longer than the differences between their starts.
 Trial diloco_trial(const char* rule, const char* codec) {
@@ -63,7 +65,7 @@ class SharedModels {
 
 TEST(AverageDiloco, All_nodes_agree_on_the_shared_model_despite_uneven_work_and_faults) {
   uint64_t rounds = 0, too_late = 0;
-  for (uint64_t seed = 1; seed <= 210; ++seed) {
+  for (uint64_t seed = 1; seed <= 350; ++seed) {
     Random random(seed);
     const auto up_to = [&](uint32_t n) { return 1 + static_cast<uint32_t>(random.below(n)); };
     Trial trial = diloco_trial("diloco", kDilocoCodecs[seed % std::size(kDilocoCodecs)]);
@@ -71,6 +73,10 @@ TEST(AverageDiloco, All_nodes_agree_on_the_shared_model_despite_uneven_work_and_
     trial.options.rule.every = up_to(8);
     trial.options.equal_weights = random.chance(0.5);
     trial.nodes = up_to(5);
+    if (seed > 210) {
+      trial.nodes += 3;
+      for (uint32_t n = 0; n < trial.nodes; ++n) trial.machines.push_back(up_to(4));
+    }
     trial.workers_per_node = up_to(3);
     trial.floats = up_to(60);
     trial.passes = up_to(3);
@@ -127,11 +133,13 @@ std::vector<double> reference_diloco(const Trial& trial, const std::vector<doubl
 TEST(AverageDiloco, Without_a_codec_the_result_matches_the_paper_under_both_weightings) {
   const std::vector<double> equal(4, 0.25), by_examples{0.1, 0.2, 0.3, 0.4};
   for (const bool equal_weights : {false, true}) {
-    for (const bool has_tiny_chunks : {false, true}) {
+    for (const int layout : {0, 1, 2}) {
       Trial trial = diloco_trial("diloco(8)", "none");
       trial.options.equal_weights = equal_weights;
-      trial.has_tiny_chunks = has_tiny_chunks;
-      trial.nodes = trial.workers_per_node = 2;
+      trial.has_tiny_chunks = layout > 0;
+      if (layout == 2) trial.machines = {1, 2, 1, 1};
+      trial.nodes = layout == 2 ? 4 : 2;
+      trial.workers_per_node = 4 / trial.nodes;
       trial.passes = 6;
       trial.steps = 8;
       trial.examples_of = [](WorkerId w) { return w.value + 1; };
@@ -148,6 +156,17 @@ TEST(AverageDiloco, Without_a_codec_the_result_matches_the_paper_under_both_weig
   }
 }
 
+// What the owner of value `i` has saved as the error of compressing its means.
+float saved_residual(const Trial& trial, const Result& result, size_t i) {
+  const size_t length = trial.options.chunking.values;
+  const auto chunk = static_cast<uint32_t>(i / length);
+  const Checkpoint& saved =
+      result.checkpoints[MachineMap(trial.nodes, trial.machines).owner(chunk).value];
+  if (!saved.vectors.contains("residual")) return 0;
+  return saved.vectors.at(
+      "residual")[chunk / saved.counts.at("owned.stride") * length + i % length];
+}
+
 // The largest deviations from the expected model, which is the sum of all updates divided by the
 // number of workers.
 struct UpdateErrors {
@@ -157,13 +176,15 @@ struct UpdateErrors {
 };
 
 // The workers add numbers only in the first rounds, each of which overlaps with some steps.
-UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage) {
-  constexpr size_t kChunk = 300;  // one for each node
+UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage,
+                                const std::vector<uint64_t>& machines = {}) {
   Trial trial = diloco_trial("diloco(6)", codec);
   trial.options.outer_rate = 1;
   trial.options.outer_momentum = 0;
   trial.options.sabotage = sabotage;
-  trial.options.chunking.values = kChunk;
+  trial.options.chunking.values = machines.empty() ? 300 : 100;
+  trial.machines = machines;
+  if (!machines.empty()) trial.nodes = static_cast<uint32_t>(machines.size());
   trial.floats = 700;
   trial.steps = 1200;
   trial.network.latency = microseconds(1200);
@@ -180,8 +201,7 @@ UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage) {
   EXPECT_TRUE(result.outcome.finished) << codec;
   UpdateErrors errors;
   for (size_t i = 0; i < expected.size(); ++i) {
-    const std::vector<float>& residual = result.checkpoints[i / kChunk].vectors["residual"];
-    const double kept = result.mean(i) + (residual.empty() ? 0 : residual[i % kChunk]);
+    const double kept = result.mean(i) + saved_residual(trial, result, i);
     errors.with_residuals = test::larger_error(errors.with_residuals, std::abs(kept - expected[i]));
     errors.in_shared_model =
         test::larger_error(errors.in_shared_model, std::abs(shared.last()[i] - expected[i]));
@@ -191,13 +211,192 @@ UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage) {
 
 TEST(AverageDiloco, Nothing_is_lost_by_compression_or_by_steps_during_a_round) {
   for (const std::string codec : kDilocoCodecs) {
-    const UpdateErrors errors = update_errors_with(codec.c_str(), AverageSabotage::none);
-    EXPECT_LT(errors.with_residuals, 1e-3) << codec;
-    // These two codecs need more than the 200 rounds of this run to transmit their residuals.
-    if (codec == "sign" || codec == "quantise(2)") continue;
-    EXPECT_LT(errors.in_shared_model, 1e-2) << codec;
+    for (const std::vector<uint64_t>& machines : {std::vector<uint64_t>(), kUnequalMachines}) {
+      SCOPED_TRACE(machines.size());
+      const UpdateErrors errors =
+          update_errors_with(codec.c_str(), AverageSabotage::none, machines);
+      EXPECT_LT(errors.with_residuals, 1e-3) << codec;
+      // These two codecs need more than the 200 rounds of this run to transmit their residuals.
+      if (codec == "sign" || codec == "quantise(2)") continue;
+      EXPECT_LT(errors.in_shared_model, 1e-2) << codec;
+    }
   }
   EXPECT_GT(update_errors_with("quantise(4)", AverageSabotage::drops_progress).with_residuals, 10);
+}
+
+// In each step, worker w adds 1 to the values whose index is w modulo 7. The outer optimiser merely
+// adds the mean change.
+Trial counting_trial(const char* codec) {
+  Trial trial = diloco_trial("diloco(6)", codec);
+  trial.machines = kUnequalMachines;
+  trial.nodes = 6;
+  trial.options.outer_rate = 1;
+  trial.options.outer_momentum = 0;
+  trial.options.chunking = {.values = 20, .window = 1};
+  trial.floats = 280;
+  trial.steps = 60;
+  trial.network.latency = microseconds(200);
+  trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) {
+    for (size_t i = w.value; i < x.size(); i += 7) x[i] += 1;
+  };
+  return trial;
+}
+
+// How far the workers are from each holding exactly those of its own changes that no owner has got.
+double misplaced_change(const Trial& trial) {
+  const Result result = run(trial);
+  EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
+  const std::vector<float>& shared = result.checkpoints[0].vectors.at("reference");
+  double error = 0;
+  for (size_t i = 0; i < trial.floats; ++i) {
+    const double sent = trial.nodes * (double{shared[i]} + saved_residual(trial, result, i));
+    for (uint32_t w = 0; w < trial.nodes; ++w) {
+      const double unsent = i % 7 == w ? trial.steps - sent : 0;
+      error = test::larger_error(error, std::abs(result.values[w][i] - shared[i] - unsent));
+    }
+  }
+  return error;
+}
+
+// So the failure of a node, even a delegate, costs the others nothing of their changes.
+TEST(AverageDiloco, What_a_delegate_omits_stays_with_the_worker_whose_change_it_is) {
+  for (const char* codec : {"bf16", "topk(0.1)"})
+    EXPECT_LT(misplaced_change(counting_trial(codec)), 1e-3) << codec;
+
+  // The negative control: delegates claim to have sent the whole change.
+  Trial control = counting_trial("topk(0.1)");
+  std::map<std::pair<uint32_t, uint32_t>, Bytes> changes;  // by worker and chunk
+  control.alter_messages = [&](std::vector<Outbox::Send>& sends, size_t first) {
+    for (Outbox::Send& send : std::span(sends).subspan(first)) {
+      const auto head = Reader(send.body).get<ChunkHead>();
+      if (send.kind == Kind::chunk_part) changes[{head.worker, head.chunk}] = send.body;
+      if (send.kind == Kind::chunk_taken) send.body = changes.at({head.worker, head.chunk});
+    }
+  };
+  EXPECT_GT(misplaced_change(control), 1);
+}
+
+// Interrupts counting_trial() at a random time, and checks the mean from which the survivors go on.
+//
+// A step counts 1/6 in the shared model, and 1/survivors while it is in a replica. That is the
+// allowance of any job: at most two rounds are not in the shared model yet, and the one in flight
+// may have been applied by only some nodes.
+bool survives_loss(uint64_t seed, Trial trial) {
+  trial.seed = seed;
+  trial.steps = 1000;
+  trial.deadline = Instant{microseconds(100'000 + static_cast<int64_t>(mix(seed) % 6000)).ns};
+  std::vector<double> steps(trial.nodes);
+  trial.apply_step = [&, add = trial.apply_step](WorkerId w, uint32_t step, std::span<float> x) {
+    ++steps[w.value];
+    add(w, step, x);
+  };
+  const Result before = run(trial);
+  std::vector<uint32_t> lost;
+  const uint64_t victim = seed / 2 % trial.nodes;
+  for (uint32_t n = 0; n < trial.nodes; ++n) {
+    if (seed % 2 == 0 ? n == victim : trial.machines[n] == trial.machines[victim])
+      lost.push_back(n);
+  }
+  const auto survivors = static_cast<double>(trial.nodes - lost.size());
+  trial = after_change(trial, before, lost, std::vector<uint64_t>(seed % 3, 1));
+  trial.apply_step = nullptr;
+  trial.steps = 20;
+  const SharedModels shared(trial);
+  const Result after = run(trial);
+  EXPECT_TRUE(after.outcome.finished) << seed << " " << after.outcome.stuck_reason;
+  const double round = trial.options.rule.every;
+  for (size_t i = 0; i < trial.floats; ++i) {
+    const auto w = static_cast<uint32_t>(i % 7);
+    const double change = after.means.at(0)[i] - (w < 6 ? steps[w] / 6 : 0);
+    const double least = (std::ranges::contains(lost, w) ? -2 : -1) * round / 6;
+    if (!(change >= least && change <= 2 * round / survivors)) return false;
+  }
+  return true;
+}
+
+TEST(AverageDiloco, The_loss_of_a_node_or_a_machine_affects_only_the_rounds_in_flight) {
+  for (uint64_t seed = 1; seed <= 72; ++seed) {
+    Trial trial = counting_trial(seed <= 36 ? "none" : "quantise(8)");
+    EXPECT_TRUE(survives_loss(seed, trial)) << seed;
+    trial.hides_machines = true;
+    EXPECT_TRUE(survives_loss(seed, trial)) << seed << ", without combining";
+  }
+  // The negative control: in some rounds, delegates claim to have sent nothing, so changes count
+  // twice.
+  Trial control = counting_trial("none");
+  control.alter_messages = [](std::vector<Outbox::Send>& sends, size_t first) {
+    for (Outbox::Send& send : std::span(sends).subspan(first)) {
+      const auto head = Reader(send.body).get<ChunkHead>();
+      if (send.kind == Kind::chunk_taken && head.round % 4 == 0)
+        send.body = with_floats(head, std::vector<float>(20));
+    }
+  };
+  EXPECT_FALSE(survives_loss(2, control));
+}
+
+// Node 0 owns chunk 0, and is its machine's delegate for chunk 1. Node 1 has these roles for the
+// chunks 2 and 3.
+TEST(AverageDiloco, Messages_that_do_not_follow_the_route_of_their_chunk_are_refused) {
+  AverageOptions options{.rule = parse_average("diloco"), .chunking = {.values = 4}};
+  ReplicaSet set({{.name = "x", .rows = 1, .row_length = 16}}, {NodeId{0}, 4, 1}, options);
+  set.move_to(set.place(), {1, 1, 2, 2});
+  ReplicaGroup group(set);
+  Diloco diloco(group);
+  Outbox out;
+  const auto is_accepted = [&](Kind kind, uint32_t from, uint32_t worker, uint32_t chunk,
+                               size_t floats = 4) {
+    const Bytes body =
+        with_floats(ChunkHead{kLaneOfRounds, 0, chunk, worker, 1}, std::vector<float>(floats));
+    try {
+      diloco.on_message({NodeId{from}, NodeId{0}, Generation{1}, kind, body}, Instant{}, out);
+      return true;
+    } catch (const InvalidMessage&) {
+      return false;
+    }
+  };
+  EXPECT_FALSE(is_accepted(Kind::chunk_part, 3, 3, 0));     // it bypasses its delegate
+  EXPECT_FALSE(is_accepted(Kind::chunk_part, 2, 2, 1));     // it is from the owner
+  EXPECT_FALSE(is_accepted(Kind::chunk_part, 1, 1, 3));     // the sender is the delegate
+  EXPECT_FALSE(is_accepted(Kind::chunk_part, 1, 1, 1, 3));  // it is too short
+  EXPECT_FALSE(is_accepted(Kind::chunk_taken, 1, 0, 3));    // the worker has sent nothing
+  EXPECT_FALSE(is_accepted(Kind::chunk_taken, 1, 99, 3));   // there is no such worker
+  EXPECT_TRUE(is_accepted(Kind::chunk_part, 2, 2, 0));
+  EXPECT_TRUE(is_accepted(Kind::chunk_part, 1, 1, 1));
+  EXPECT_FALSE(is_accepted(Kind::chunk_part, 1, 1, 1));  // a duplicate
+}
+
+// Returns the most bytes that one of three machines with that many nodes has sent to the others.
+double network_bytes_with(const std::vector<uint32_t>& nodes, uint32_t steps, bool is_borrowed,
+                          bool hides_machines = false) {
+  Trial trial = diloco_trial("diloco(4)", "quantise(4)");
+  for (uint64_t machine = 0; machine < nodes.size(); ++machine)
+    trial.machines.insert(trial.machines.end(), nodes[machine], machine);
+  trial.nodes = static_cast<uint32_t>(trial.machines.size());
+  trial.hides_machines = hides_machines;
+  trial.borrowed_arrays = is_borrowed;
+  trial.options.chunking.values = 2048;
+  trial.floats = 12 * 2048;
+  trial.steps = steps;
+  const Result result = run(trial);
+  EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
+  return static_cast<double>(std::ranges::max(result.network_bytes_from | std::views::values));
+}
+
+TEST(AverageDiloco, A_machine_uses_the_network_like_one_node_in_rounds_and_in_means) {
+  for (const bool is_borrowed : {false, true}) {
+    const auto bytes = [&](const std::vector<uint32_t>& nodes, bool hides_machines = false) {
+      const double mean = network_bytes_with(nodes, 0, is_borrowed, hides_machines);
+      return std::pair(mean, network_bytes_with(nodes, 20, is_borrowed, hides_machines) - mean);
+    };
+    const auto [mean, rounds] = bytes({1, 1, 1});
+    for (const std::vector<uint32_t>& nodes : {std::vector{4u, 4u, 4u}, std::vector{1u, 6u, 2u}}) {
+      EXPECT_NEAR(bytes(nodes).first, mean, 0.01 * mean);
+      EXPECT_NEAR(bytes(nodes).second, rounds, 0.01 * rounds);
+    }
+    const auto [control_mean, control_rounds] = bytes({4, 4, 4}, true);
+    EXPECT_GT(control_mean, 3 * mean);
+    EXPECT_GT(control_rounds, 3 * rounds);
+  }
 }
 
 // Returns the time, in milliseconds, at which worker 0 finishes its 300 steps of 1 ms each.
@@ -216,8 +415,13 @@ TEST(AverageDiloco, A_slow_or_stalled_worker_delays_nobody) {
       trial.step_duration = [=](WorkerId w, uint32_t) {
         return milliseconds(w.value == 2 ? step_of_worker_2 : 1);
       };
-      const double end = finish_time_of_worker_0(trial);
-      EXPECT_TRUE(rule == std::string("outer(30)") ? end > 1000 : end < 305) << rule << " " << end;
+      trial.options.chunking.values = 8;
+      for (const std::vector<uint64_t>& machines : {std::vector<uint64_t>(), {1, 2, 1}}) {
+        trial.machines = machines;
+        const double end = finish_time_of_worker_0(trial);
+        EXPECT_TRUE(rule == std::string("outer(30)") ? end > 1000 : end < 305)
+            << rule << " " << end;
+      }
     }
   }
 }
@@ -252,21 +456,55 @@ TEST(AverageDiloco, Transfers_over_a_slow_link_overlap_with_the_steps) {
 }
 
 // The checkpoint is taken three steps after a round.
-TEST(AverageDiloco, A_run_that_resumes_from_a_checkpoint_ends_with_the_same_bits) {
+Trial trial_to_resume(const std::vector<uint64_t>& machines) {
   Trial trial = diloco_trial("diloco(8)", "quantise(4)");
+  trial.machines = machines;
+  trial.nodes = static_cast<uint32_t>(machines.size());
   trial.workers_per_node = 2;
   trial.has_tiny_chunks = true;
   trial.steps = 19;
   trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(10); };
   trial.examples_of = [](WorkerId w) { return w.value + 1; };
   use_quadratic_loss(trial);
-  Trial uninterrupted = trial;
-  uninterrupted.passes = 2;
-  const auto expected = run(uninterrupted).values;
-  trial.resumes_from = run(trial).checkpoints;
-  EXPECT_EQ(run(trial).values, expected);
-  trial.resumes_state = false;
-  EXPECT_NE(run(trial).values, expected);
+  return trial;
+}
+
+TEST(AverageDiloco, A_run_that_resumes_from_a_checkpoint_ends_with_the_same_bits) {
+  for (Trial trial : {trial_to_resume({1, 2, 3}), trial_to_resume(kUnequalMachines)}) {
+    Trial uninterrupted = trial;
+    uninterrupted.passes = 2;
+    const auto expected = run(uninterrupted).values;
+    trial.resumes_from = run(trial).checkpoints;
+    EXPECT_EQ(run(trial).values, expected);
+    trial.resumes_state = false;
+    EXPECT_NE(run(trial).values, expected);
+  }
+}
+
+// On the machines {1, 1, 2, 2}, nodes 1 and 2 own each other's former chunks.
+TEST(AverageDiloco, A_node_resumes_with_its_residual_only_if_it_owns_the_same_chunks) {
+  for (const bool is_of_version_0_5 : {false, true}) {
+    Trial trial = trial_to_resume({1, 2, 3, 4});
+    trial.resumes_from = run(trial).checkpoints;
+    for (Checkpoint& saved : trial.resumes_from) {
+      std::erase_if(saved.counts, [&](const auto& field) {
+        return is_of_version_0_5 && field.first.starts_with("owned.");
+      });
+    }
+    trial.steps = 0;
+    for (const std::vector<uint64_t>& machines :
+         {std::vector<uint64_t>{1, 2, 3, 4}, {1, 1, 1, 1}, {1, 1, 2, 2}}) {
+      trial.machines = machines;
+      const Result result = run(trial);
+      for (uint32_t n = 0; n < 4; ++n) {
+        auto expected = trial.resumes_from[n].vectors;
+        if (machines[3] == 2 && (n == 1 || n == 2)) std::ranges::fill(expected["residual"], 0.0f);
+        EXPECT_EQ(result.checkpoints[n].vectors, expected) << n;
+      }
+    }
+    trial.machines = {1, 1, 1, 2};  // the residuals now have other sizes
+    EXPECT_TRUE(run(trial).outcome.finished);
+  }
 }
 
 }  // namespace

@@ -79,13 +79,17 @@ class CheckpointFields final : public StateFields {
   void number(std::string_view name, double& value) override {
     copy(checkpoint_.numbers, name, value);
   }
+  bool lacks_number(std::string_view name) const override {
+    return !saves_ && !checkpoint_.counts.contains(name) && !checkpoint_.numbers.contains(name);
+  }
   void floats(std::string_view name, std::vector<float>& values) override {
     copy(checkpoint_.vectors, name, values);
   }
   void floats(std::string_view name, std::span<float> values) override {
     std::vector<float> whole(values.begin(), values.end());
     floats(name, whole);
-    std::copy_n(whole.begin(), values.size(), values.begin());
+    if (whole.size() != values.size()) throw std::logic_error("a saved field has another size");
+    std::ranges::copy(whole, values.begin());
   }
 
  private:

@@ -289,6 +289,36 @@ TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
   EXPECT_GT(tally.joins, all_seeds.size() / 2);
 }
 
+// Half of the jobs suffer the random faults of single nodes. The others lose a whole machine, which
+// then comes back.
+TEST(LocalStepFaults, So_they_do_on_machines_with_several_nodes) {
+  const Seeds all_seeds = seeds(48, 1'200);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    SCOPED_TRACE(replay(seed));
+    Hardware hardware{.machines = {1, 2, 1, 2, 3, seed % 3 + 1},
+                      .first_nodes = kMaxNodes,
+                      .has_crashes = seed % 2 == 0};
+    const Instant failure = Instant{} + seconds(Random(seed).uniform(0.2, 0.8));
+    for (NodeId node{0}; node.value < kMaxNodes; ++node.value) {
+      if (hardware.machines[node.value] != seed / 3 % 3 + 1) continue;
+      hardware.faults.push_back(sim::kill(failure, node));
+      hardware.faults.push_back(sim::restart(failure + milliseconds(200), node));
+    }
+    const Training training{.steps_per_epoch = 14, .scheme = seed % 8 < 6 ? "diloco(4)" : "groups"};
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, training, hardware);
+    ASSERT_EQ(job.run({}, tally), "");
+    Observations all;
+    for (const auto& process : job.processes()) {
+      all.hashes.insert(process.seen.hashes.begin(), process.seen.hashes.end());
+      ASSERT_EQ(first_difference(process.seen, all), "");
+    }
+  }
+  if (all_seeds.size() < 48) return;
+  EXPECT_GT(tally.finished, all_seeds.size() * 95 / 100);
+  EXPECT_GT(tally.joins, all_seeds.size() / 2);
+}
+
 // The hashes differ in both cases, so the nodes exchange their fingerprints whenever they can.
 TEST(StepFaults, State_that_differs_by_more_than_rounding_gets_one_warning_and_changes_no_bit) {
   const Observations exact = train_alone(with_long_epochs(1));

@@ -22,4 +22,35 @@ MachineMap::MachineMap(uint32_t nodes, std::span<const uint64_t> ids) {
   }
 }
 
+MachineMap::Pieces MachineMap::owned_by(NodeId node) const {
+  const std::span<const NodeId> nodes = nodes_with(node);
+  const auto index = static_cast<uint64_t>(std::ranges::find(nodes, node) - nodes.begin());
+  return {machine_of(node) + count() * index, count() * nodes.size()};
+}
+
+uint32_t MachineMap::pieces_for_all() const {
+  size_t most_nodes = 0;
+  for (const auto& nodes : nodes_of_) most_nodes = std::max(most_nodes, nodes.size());
+  return count() * static_cast<uint32_t>(most_nodes);
+}
+
+NodeId MachineMap::parent(NodeId node, uint32_t piece) const {
+  const NodeId its_delegate = delegate(machine_of(node), piece);
+  return node == its_delegate ? owner(piece) : its_delegate;
+}
+
+NodeId MachineMap::gatherer(NodeId node, uint32_t piece) const {
+  return nodes_with(node).size() > 1 ? delegate(machine_of(node), piece) : owner(piece);
+}
+
+// Each node sends to its successor first, so that they do not all start with node 0.
+void MachineMap::pass_on_mean(NodeId self, uint32_t piece, const Bytes& body, Outbox& out) const {
+  if (gatherer(self, piece) != self) return;
+  const auto nodes = static_cast<uint32_t>(machine_of_.size());
+  for (uint32_t step = 1; step < nodes; ++step) {
+    const NodeId node{(self.value + step) % nodes};
+    if (parent(node, piece) == self) out.send(node, Kind::chunk_mean, body);
+  }
+}
+
 }  // namespace hemiola

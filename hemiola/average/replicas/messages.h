@@ -85,7 +85,7 @@ enum Lane : uint32_t {
 // Kind::chunk_part carries a node's contribution to the chunk's owner (schemes/reduction.h), and
 // has no floats if its weight is 0. Kind::chunk_mean carries the mean back to all nodes. Under
 // `merge`, a part's weights follow its rows instead, and the `weight` of chunk_mean is the
-// correction of the mean prediction.
+// correction of the mean prediction. DiLoCo also uses this header for Kind::chunk_taken.
 struct ChunkHead {
   uint32_t lane = 0;
   uint32_t round = 0;  // numbers the successive all-reduces of a lane

@@ -21,12 +21,37 @@ constexpr double kLargestGraceShare = 0.75;
 
 ChunkHead head_of_chunk(const Bytes& message) { return Reader(message).get<ChunkHead>(); }
 
+// REQUIRES: the part is not compressed.
+std::span<const float> change_in(const Bytes& part) {
+  return floats_of(part).subspan(sizeof(ChunkHead) / sizeof(float));
+}
+
+double total_weight_of(const std::map<uint32_t, Bytes>& parts) {
+  double total = 0;
+  for (const auto& [worker, part] : parts) total += head_of_chunk(part).weight;
+  return total;
+}
+
+// Takes a worker's share of the compression's `error` out of its change, so that the weighted mean
+// of the results is what the machine has sent. `magnitude` is the weighted mean of |change|.
+//
+// What the codec has omitted stays with the workers that had changed the value, so a node that
+// fails does not take the changes of others with it. Only an error that exceeds the changes, such
+// as that of rounding a tiny value up, is shared equally.
+float taken_of(float change, float error, float magnitude) {
+  const float omitted = std::clamp(error, -magnitude, magnitude);
+  const float omitted_share = magnitude > 0 ? omitted / magnitude : 0;
+  return change - omitted_share * std::abs(change) - (error - omitted);
+}
+
 }  // namespace
 
 Diloco::Diloco(ReplicaGroup& replica_group)
     : Strategy(replica_group),
       codec_(make_codec(replica_group.place().nodes > 1 ? replica_group.options().codec
                                                         : CodecRule())),
+      machines_(nodes(), replica_group.machine_ids()),
+      owned_(machines_.owned_by(self())),
       chunks_(replica_group.chunking().count(replica_group.values())),
       momentum_(replica_group.momentum()),
       means_(chunks_) {
@@ -34,9 +59,13 @@ Diloco::Diloco(ReplicaGroup& replica_group)
   shared_.assign(start.begin(), start.end());
   scratch_.resize(chunk_of(shared_, 0).size());
   if (codec_->error_bound(scratch_.size()) > 0) {
-    residual_.resize((chunks_ + nodes() - 1) / nodes() * scratch_.size());
+    residual_.resize((chunks_ + owned_.stride - 1) / owned_.stride * scratch_.size());
   }
   for (const WorkerId w : replica_group.local()) members_.push_back({.id = w});
+  for (uint32_t machine = 0; machine < machines_.count(); ++machine) {
+    if (machine == machines_.machine_of(self())) continue;
+    parts_from_other_machines_ += machines_.nodes_of(machine).size() > 1 ? 1 : members_.size();
+  }
 }
 
 bool Diloco::needs_values(WorkerId worker) const {
@@ -85,7 +114,7 @@ void Diloco::advance(Instant now, Outbox& out) {
 // every other, they tell node 0, which informs the rest.
 void Diloco::announce_round(uint32_t round, Outbox& out) const {
   const Bytes body = hemiola::encode(round);
-  if (replica_group_.place().self != NodeId{0}) return out.send(NodeId{0}, Kind::begin_round, body);
+  if (self() != NodeId{0}) return out.send(NodeId{0}, Kind::begin_round, body);
   for (NodeId node{1}; node.value < nodes(); ++node.value) out.send(node, Kind::begin_round, body);
 }
 
@@ -129,16 +158,19 @@ void Diloco::contribute(Member& m, double weight, Outbox& out) {
       std::ranges::copy(chunk_of(replica_group_.values(m.id), chunk), change.begin());
       vec().subtract(change.data(), shared.data(), change.size());
     }
-    m.parts[chunk] = encode({kLaneOfRounds, round_, chunk, m.id.value, weight}, change);
+    const ChunkHead head{kLaneOfRounds, round_, chunk, m.id.value, weight};
+    m.parts[chunk] = is_combined(self(), chunk) ? with_floats(head, change) : encode(head, change);
   }
-  // The window is measured in bytes, and is divided among the links to the other nodes.
+  // The window is measured in compressed bytes. It is divided among the other machines, and then
+  // among the owners on each.
   const size_t window_bytes = replica_group_.chunking().window * scratch_.size() * sizeof(float);
-  const size_t window = std::max<size_t>(
-      1, window_bytes / codec_->bytes_for(scratch_.size()) / std::max(nodes() - 1, 1u));
+  const size_t machine_window =
+      window_bytes / codec_->bytes_for(scratch_.size()) / std::max(machines_.count() - 1, 1u);
   m.next_part.resize(nodes());
   for (uint32_t i = 1; i <= nodes(); ++i) {
-    const NodeId owner{(replica_group_.place().self.value + i) % nodes()};
-    m.next_part[owner.value] = owner.value;
+    const NodeId owner{(self().value + i) % nodes()};
+    const size_t window = std::max<size_t>(1, machine_window / machines_.nodes_with(owner).size());
+    m.next_part[owner.value] = static_cast<uint32_t>(machines_.owned_by(owner).first);
     for (size_t sent = 0; sent < window; ++sent) send_next_part(m, owner, out);
   }
 }
@@ -146,8 +178,8 @@ void Diloco::contribute(Member& m, double weight, Outbox& out) {
 void Diloco::send_next_part(Member& m, NodeId owner, Outbox& out) {
   uint32_t& chunk = m.next_part[owner.value];
   if (chunk >= chunks_) return;
-  out.send(owner, Kind::chunk_part, m.parts[chunk]);
-  chunk += nodes();
+  out.send(machines_.gatherer(self(), chunk), Kind::chunk_part, m.parts[chunk]);
+  chunk += static_cast<uint32_t>(machines_.owned_by(owner).stride);
 }
 
 void Diloco::apply_means(Member& m) {
@@ -162,7 +194,11 @@ void Diloco::apply_means(Member& m) {
     const Bytes part = std::exchange(m.parts[chunk], {});
     if (m.is_outdated || drops_progress) continue;
     const std::span<float> own = chunk_of(values, chunk);
-    if (head_of_chunk(part).weight > 0) add_decoded(part, -1, own);
+    if (is_combined(self(), chunk)) {
+      vec().subtract(own.data(), change_in(part).data(), change_in(part).size());
+    } else if (head_of_chunk(part).weight > 0) {
+      add_decoded(part, -1, own);
+    }
     vec().add(own.data(), outer_step(chunk).data(), own.size());
     if (members_.size() == 1) means_[chunk] = {};
   }
@@ -173,59 +209,121 @@ void Diloco::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (message.kind == Kind::begin_round) {
     const auto round = decode_or_refuse<uint32_t>(message.body);
     if (round > round_ + 1) refuse("an invalid announcement of a round");
-    if (round >= begun_rounds_ && replica_group_.place().self == NodeId{0})
-      announce_round(round, out);
+    if (round >= begun_rounds_ && self() == NodeId{0}) announce_round(round, out);
     begun_rounds_ = std::max(begun_rounds_, round + 1);
     return advance(now, out);
   }
   Reader reader(message.body);
   const auto head = reader.get<ChunkHead>();
-  const bool is_chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
+  const bool is_chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean ||
+                        message.kind == Kind::chunk_taken;
   if (!is_chunk || !reader.ok() || head.lane != kLaneOfRounds || head.chunk >= chunks_ ||
       !std::isfinite(head.weight) || head.weight < 0) {
     refuse("an invalid chunk of a round");
   }
+  if (message.kind == Kind::chunk_taken) return on_taken(head, message);
   message.kind == Kind::chunk_part ? on_part(head, message, out) : on_mean(head, message, out);
   advance(now, out);
 }
 
+bool Diloco::expects_part(const ChunkHead& head, const Envelope& message) {
+  if (head.worker >= replica_group_.size() ||
+      replica_group_.node_of(WorkerId{head.worker}) != message.from ||
+      (head.round != round_ && head.round != round_ + 1)) {
+    return false;
+  }
+  const NodeId gatherer = machines_.gatherer(message.from, head.chunk);
+  if (!is_combined(message.from, head.chunk)) return gatherer == self();
+  if (machines_.owner(head.chunk) == self()) {
+    return gatherer == message.from && head.worker % members_.size() == 0;
+  }
+  const size_t bytes = head.weight > 0 ? chunk_of(shared_, head.chunk).size_bytes() : 0;
+  return gatherer == self() && message.body.size() == sizeof head + bytes;
+}
+
+size_t Diloco::parts_to_gather(uint32_t chunk) const {
+  return machines_.nodes_with(self()).size() * members_.size() +
+         (machines_.owner(chunk) == self() ? parts_from_other_machines_ : 0);
+}
+
 void Diloco::on_part(const ChunkHead& head, const Envelope& message, Outbox& out) {
-  const bool is_expected = owner_of(head.chunk) == replica_group_.place().self &&
-                           head.worker < replica_group_.size() &&
-                           replica_group_.node_of(WorkerId{head.worker}) == message.from &&
-                           (head.round == round_ || head.round == round_ + 1);
-  if (!is_expected) refuse("an unexpected contribution to a round");
+  if (!expects_part(head, message)) refuse("an unexpected contribution to a round");
   Gathered& gathered = gathered_[{head.round, head.chunk}];
-  gathered.by_worker.resize(replica_group_.size());
-  if (!gathered.by_worker[head.worker].empty()) refuse("a duplicate contribution from a worker");
-  gathered.by_worker[head.worker] = message.body;
-  if (++gathered.count < replica_group_.size()) return;
-  send_mean(head.chunk, gathered, out);
+  if (!gathered.emplace(head.worker, message.body).second)
+    refuse("a duplicate contribution from a worker");
+  if (gathered.size() < parts_to_gather(head.chunk)) return;
+  is_combined(self(), head.chunk) ? combine(head.chunk, gathered, out)
+                                  : send_mean(head.chunk, gathered, out);
   gathered_.erase({head.round, head.chunk});
 }
 
+void Diloco::combine(uint32_t chunk, const Gathered& gathered, Outbox& out) {
+  const double total_weight = total_weight_of(gathered);
+  const size_t size = total_weight > 0 ? chunk_of(shared_, chunk).size() : 0;
+  std::vector<float> mean(size), magnitude(size);
+  for (const auto& [worker, part] : gathered) {
+    const std::span<const float> change = change_in(part);
+    if (change.empty()) continue;
+    const auto share = static_cast<float>(head_of_chunk(part).weight / total_weight);
+    for (size_t i = 0; i < size; ++i) {
+      mean[i] += share * change[i];
+      magnitude[i] += share * std::abs(change[i]);
+    }
+  }
+  const Bytes body =
+      encode({kLaneOfRounds, round_, chunk, members_[0].id.value, total_weight}, mean);
+  out.send(machines_.owner(chunk), Kind::chunk_part, body);
+  if (total_weight == 0) return;
+
+  std::vector<float> error = std::move(mean);
+  add_decoded(body, -1, error);
+  for (const auto& [worker, part] : gathered) {
+    const std::span<const float> change = change_in(part);
+    if (change.empty()) continue;
+    Bytes taken = with_floats(head_of_chunk(part), size, [&](float* to) {
+      for (size_t i = 0; i < size; ++i) to[i] = taken_of(change[i], error[i], magnitude[i]);
+    });
+    // A message to this node itself could arrive after the owner's mean.
+    if (const WorkerId w{worker}; replica_group_.here(w)) {
+      member(w).parts[chunk] = std::move(taken);
+    } else {
+      out.send(replica_group_.node_of(w), Kind::chunk_taken, std::move(taken));
+    }
+  }
+}
+
+void Diloco::on_taken(const ChunkHead& head, const Envelope& message) {
+  const WorkerId worker{head.worker};
+  const bool is_expected = is_open_ && head.round == round_ && !has_mean_[head.chunk] &&
+                           is_combined(self(), head.chunk) &&
+                           message.from == machines_.gatherer(self(), head.chunk) &&
+                           replica_group_.here(worker) && member(worker).has_contributed &&
+                           member(worker).parts[head.chunk].size() == message.body.size();
+  if (!is_expected) refuse("an unexpected answer to a contribution");
+  member(worker).parts[head.chunk] = message.body;
+}
+
 void Diloco::send_mean(uint32_t chunk, const Gathered& gathered, Outbox& out) {
-  double total_weight = 0;
-  for (const Bytes& part : gathered.by_worker) total_weight += head_of_chunk(part).weight;
+  const double total_weight = total_weight_of(gathered);
   const size_t size = chunk_of(shared_, chunk).size();
   const std::span<float> mean =
-      residual_.empty() ? std::span(scratch_).first(size)
-                        : std::span(residual_).subspan(chunk / nodes() * scratch_.size(), size);
+      residual_.empty()
+          ? std::span(scratch_).first(size)
+          : std::span(residual_).subspan(chunk / owned_.stride * scratch_.size(), size);
   if (residual_.empty()) std::ranges::fill(mean, 0.0f);
-  for (const Bytes& part : gathered.by_worker) {
+  for (const auto& [worker, part] : gathered) {
     const double weight = head_of_chunk(part).weight;
     if (weight > 0) add_decoded(part, static_cast<float>(weight / total_weight), mean);
   }
   const Bytes body = encode({kLaneOfRounds, round_, chunk, kNoWorker.value, total_weight}, mean);
   if (!residual_.empty()) add_decoded(body, -1, mean);
-  for (uint32_t i = 1; i <= nodes(); ++i) {
-    out.send(NodeId{(replica_group_.place().self.value + i) % nodes()}, Kind::chunk_mean, body);
-  }
+  machines_.pass_on_mean(self(), chunk, body, out);
+  out.send(self(), Kind::chunk_mean, body);
 }
 
 void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out) {
   const auto has_contributed = [](const Member& m) { return m.has_contributed; };
-  if (!is_open_ || head.round != round_ || message.from != owner_of(head.chunk) ||
+  if (!is_open_ || head.round != round_ || message.from != machines_.parent(self(), head.chunk) ||
       has_mean_[head.chunk] || !std::ranges::all_of(members_, has_contributed)) {
     refuse("an unexpected mean");
   }
@@ -234,13 +332,15 @@ void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out
   for (float& value : momentum) value *= momentum_factor;
   add_decoded(message.body, 1, momentum);
   means_[head.chunk] = message.body;
+  const NodeId owner = machines_.owner(head.chunk);
+  if (owner != self()) machines_.pass_on_mean(self(), head.chunk, message.body, out);
   const std::span<float> shared = chunk_of(shared_, head.chunk);
   vec().add(shared.data(), outer_step(head.chunk).data(), shared.size());
 
   has_mean_[head.chunk] = true;
   for (Member& m : members_) {
     m.unapplied.push_back(head.chunk);
-    send_next_part(m, message.from, out);
+    send_next_part(m, owner, out);
   }
   if (--missing_means_ > 0) return;
   is_open_ = false;
@@ -282,7 +382,20 @@ void Diloco::state(StateFields& fields) {
   }
   fields.floats("reference", std::span(shared_));
   fields.floats("momentum", momentum_);
-  if (!residual_.empty()) fields.floats("residual", std::span(residual_));
+  if (!residual_.empty()) residual_state(fields);
+}
+
+// A node that resumes among other machines may own other chunks. It then starts without a residual,
+// as it does after a change of the membership.
+void Diloco::residual_state(StateFields& fields) {
+  MachineMap::Pieces saved = owned_;
+  if (fields.lacks_number("owned.first")) {
+    saved = MachineMap(nodes()).owned_by(self());  // version 0.5 ignored machines
+  } else {
+    fields.number("owned.first", saved.first);
+    fields.number("owned.stride", saved.stride);
+  }
+  if (saved == owned_) fields.floats("residual", std::span(residual_));
 }
 
 }  // namespace hemiola

@@ -17,6 +17,12 @@
 //
 // This keeps the steps made since it contributed, and gives error feedback without a buffer.
 //
+// The chunks are the pieces of replicas/machine_map.h. Where a machine has several nodes and
+// another machine owns the chunk, their changes are *combined*: they go uncompressed to the
+// delegate, which compresses their mean once. It then tells each worker in a Kind::chunk_taken how
+// much of its change has thereby been sent. The error of the compression thus stays in the
+// replicas here too, where it outlives the delegate and the generation.
+//
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
 // - The momentum is applied once in a round, however many workers contribute.
@@ -30,6 +36,7 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/average/replicas/machine_map.h"
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/replicas/strategy.h"
 
@@ -61,21 +68,23 @@ class Diloco final : public Strategy {
     uint64_t steps = 0;            // since its last contribution
     uint64_t examples = 0;         // that have gone into its current change
     bool has_contributed = false;  // to the open round
-    // By chunk: the part that the worker last contributed, kept until it applies the mean.
+    // By chunk: the part that the worker last contributed, kept until it applies the mean. A
+    // combined part is replaced by its chunk_taken.
     std::vector<Bytes> parts;
     std::vector<uint32_t> next_part;  // by owner: the first chunk that has not been sent
     std::vector<uint32_t> unapplied;  // chunks whose mean has arrived
     bool is_outdated = false;         // it has missed a round's result and must be reset
   };
-  // The parts that have arrived of a chunk that this node owns.
-  struct Gathered {
-    std::vector<Bytes> by_worker;
-    uint32_t count = 0;
-  };
+  // The parts that have arrived of a chunk that this node gathers, by worker. A combined part bears
+  // the number of its delegate's first worker.
+  using Gathered = std::map<uint32_t, Bytes>;
 
   Member& member(WorkerId w) { return members_[w.value - members_[0].id.value]; }
   uint32_t nodes() const { return replica_group_.place().nodes; }
-  NodeId owner_of(uint32_t chunk) const { return NodeId{chunk % nodes()}; }
+  NodeId self() const { return replica_group_.place().self; }
+  bool is_combined(NodeId node, uint32_t chunk) const {
+    return machines_.gatherer(node, chunk) != machines_.owner(chunk);
+  }
   std::span<float> chunk_of(std::span<float> vector, uint32_t chunk) const {
     return replica_group_.chunking().chunk_of(vector, chunk);
   }
@@ -94,7 +103,11 @@ class Diloco final : public Strategy {
   void send_next_part(Member& m, NodeId owner, Outbox& out);
   void apply_means(Member& m);
 
+  bool expects_part(const ChunkHead& head, const Envelope& message);
+  size_t parts_to_gather(uint32_t chunk) const;
   void on_part(const ChunkHead& head, const Envelope& message, Outbox& out);
+  void combine(uint32_t chunk, const Gathered& gathered, Outbox& out);
+  void on_taken(const ChunkHead& head, const Envelope& message);
   void send_mean(uint32_t chunk, const Gathered& gathered, Outbox& out);
   void on_mean(const ChunkHead& head, const Envelope& message, Outbox& out);
 
@@ -102,8 +115,11 @@ class Diloco final : public Strategy {
   void add_decoded(const Bytes& message, float factor, std::span<float> sum) const;
   // Returns the update of the shared model. REQUIRES: the momentum includes the chunk's mean.
   std::span<const float> outer_step(uint32_t chunk);
+  void residual_state(StateFields& fields);
 
   const std::unique_ptr<const Codec> codec_;
+  const MachineMap machines_;
+  const MachineMap::Pieces owned_;  // by this node
   const uint32_t chunks_;
   std::vector<float> shared_;
   const std::span<float> momentum_;
@@ -111,6 +127,7 @@ class Diloco final : public Strategy {
   std::vector<float> residual_;
   std::vector<float> scratch_;  // for one chunk
   std::vector<Member> members_;
+  size_t parts_from_other_machines_ = 0;  // for each chunk that this node owns
 
   uint32_t round_ = 0;         // the round in progress, or else the next one
   uint32_t begun_rounds_ = 0;  // by any node, as far as this one knows

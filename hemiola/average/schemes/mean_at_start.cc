@@ -22,7 +22,7 @@ MeanAtStart::MeanAtStart(ReplicaSet& replicas)
            : averages_momentum() ? 2 * values()
                                  : values()),
       reduction_(including_leaving_nodes(replicas.place()), kLaneOfMeanAtStart, sum_.size(),
-                 nullptr, 0, replicas.options().chunking.values) {}
+                 nullptr, 0, replicas.options().chunking.values, replicas.machine_ids()) {}
 
 bool MeanAtStart::shifts_replicas() const {
   return !keeps_replicas_equal_ && replicas_.place().leaving > 0;

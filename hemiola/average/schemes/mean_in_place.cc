@@ -18,7 +18,8 @@ size_t count_statistics(const ReplicaSet& replicas) {
 }
 
 Reduction reduction_for(const ReplicaSet& replicas, Lane lane, size_t floats) {
-  return {replicas.place(), lane, floats, nullptr, 0, replicas.options().chunking.values};
+  return {replicas.place(),      lane, floats, nullptr, 0, replicas.options().chunking.values,
+          replicas.machine_ids()};
 }
 
 }  // namespace

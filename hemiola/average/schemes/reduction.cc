@@ -25,7 +25,7 @@ std::span<const std::byte> payload_bytes(const Bytes& body) {
 
 double weight_of(const Bytes& body) {
   ChunkHead head;
-  std::memcpy(&head, body.data(), sizeof head);
+  if (!body.empty()) std::memcpy(&head, body.data(), sizeof head);
   return head.weight;
 }
 
@@ -57,21 +57,24 @@ void write_mean(std::span<const float* const> parts, float scale, float* mean, f
 // In a large job a short vector has fewer owners than there are nodes, so that the number of
 // messages does not grow with n². That is possible only if all nodes begin a round of their own
 // accord.
-uint32_t number_of_owners(uint32_t nodes, uint32_t lane, size_t floats, size_t chunk_floats) {
+uint32_t blocks_to_use(uint32_t blocks, uint32_t nodes, uint32_t lane, size_t floats,
+                       size_t chunk_floats) {
   constexpr uint32_t kSmallJob = 8;
   const size_t shortest_block = std::max(chunk_floats / 16, kCacheLineFloats);
-  if (nodes <= kSmallJob || lane == kLaneOfRounds) return nodes;
-  return static_cast<uint32_t>(std::clamp<size_t>(floats / shortest_block, 1, nodes));
+  if (nodes <= kSmallJob || lane == kLaneOfRounds) return blocks;
+  return static_cast<uint32_t>(std::clamp<size_t>(floats / shortest_block, 1, blocks));
 }
 
 }  // namespace
 
 Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec,
-                     uint64_t seed, size_t chunk_floats)
+                     uint64_t seed, size_t chunk_floats, std::span<const uint64_t> machine_ids)
     : place_(place),
       lane_(lane),
-      owners_(number_of_owners(place.nodes, lane, floats, chunk_floats)),
-      is_short_(owners_ == place.nodes &&
+      machines_(place.nodes, machine_ids),
+      used_blocks_(
+          blocks_to_use(machines_.pieces_for_all(), place.nodes, lane, floats, chunk_floats)),
+      is_short_(!machines_.has_shared_machine() && used_blocks_ == place.nodes &&
                 (floats < place.nodes ||
                  (floats <= chunk_floats &&
                   (codec ? floats <= kMaxShortEncodedFloats
@@ -80,27 +83,28 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
           1, kWindowBytes / (codec ? codec->bytes_for(kChunk) : kChunk * sizeof(float)))),
       codec_(is_short_ ? nullptr : codec),
       seed_(mix(seed, lane, place.self.value)),
-      blocks_(place.nodes) {
-  const auto add = [&](uint32_t owner, size_t from, size_t count) {
-    Chunk& chunk = chunks_.emplace_back(Chunk{owner, from, count, {}});
+      blocks_(machines_.pieces_for_all()) {
+  HEMIOLA_CHECK(machine_ids.empty() || (lane != kLaneOfRounds && !codec));
+  const auto add = [&](uint32_t block, size_t from, size_t count) {
+    Chunk& chunk = chunks_.emplace_back(Chunk{block, from, count, {}});
     if (codec_ && codec_->biased()) chunk.feedback.emplace(*codec_);
   };
   if (is_short_) {
     add(0, 0, floats);
     for (Block& block : blocks_) block.end = 1;
   } else {
-    // No block may be empty, because a node that owns nothing would not learn that a round began.
-    const size_t align = floats / owners_ >= kCacheLineFloats ? kCacheLineFloats : 1;
-    const auto begin_of = [&](size_t owner) {
-      return owner == owners_ ? floats : owner * floats / owners_ / align * align;
+    // In kLaneOfRounds no block may be empty, because its owner would not learn that a round began.
+    const size_t align = floats / used_blocks_ >= kCacheLineFloats ? kCacheLineFloats : 1;
+    const auto begin_of = [&](size_t block) {
+      return block == used_blocks_ ? floats : block * floats / used_blocks_ / align * align;
     };
-    for (uint32_t owner = 0; owner < owners_; ++owner) {
-      blocks_[owner].first = static_cast<uint32_t>(chunks_.size());
-      const size_t end = begin_of(owner + 1);
-      for (size_t at = begin_of(owner); at < end; at += chunk_floats) {
-        add(owner, at, std::min(chunk_floats, end - at));
+    for (uint32_t block = 0; block < used_blocks_; ++block) {
+      blocks_[block].first = static_cast<uint32_t>(chunks_.size());
+      const size_t end = begin_of(block + 1);
+      for (size_t at = begin_of(block); at < end; at += chunk_floats) {
+        add(block, at, std::min(chunk_floats, end - at));
       }
-      blocks_[owner].end = static_cast<uint32_t>(chunks_.size());
+      blocks_[block].end = static_cast<uint32_t>(chunks_.size());
     }
   }
   ended_.resize(chunks_.size());
@@ -120,7 +124,7 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
     if (!adds_up(chunks_[p])) continue;
     Gathered& gathered = round[p];
     gathered.parts.resize(place_.nodes);
-    if (++gathered.present == place_.nodes) is_complete = add_up(p, gathered, out);
+    is_complete = count_part(p, gathered, out);
   }
   return is_complete;
 }
@@ -146,18 +150,17 @@ Bytes Reduction::make_message(const ChunkHead& head, std::span<const float> floa
 
 void Reduction::send_parts(Outbox& out) {
   // Each node sends to its successor first, so that they do not all start with node 0.
-  for (uint32_t step = 1; step < place_.nodes; ++step) {
-    const NodeId to{(place_.self.value + step) % place_.nodes};
-    Block& block = blocks_[to.value];
-    block.next = block.first;
-    for (size_t i = 0; i < window_; ++i) send_next_part(to, out);
+  for (uint32_t step = 1; step <= blocks_.size(); ++step) {
+    const auto block = static_cast<uint32_t>((place_.self.value + step) % blocks_.size());
+    blocks_[block].next = blocks_[block].first;
+    for (size_t i = 0; i < window_; ++i) send_next_part(block, out);
   }
 }
 
-void Reduction::send_next_part(NodeId to, Outbox& out) {
-  Block& block = blocks_[to.value];
-  if (block.next == block.end) return;
-  const uint32_t p = block.next++;
+void Reduction::send_next_part(uint32_t block, Outbox& out) {
+  if (gathers(block) || blocks_[block].next == blocks_[block].end) return;
+  const uint32_t p = blocks_[block].next++;
+  const NodeId to = machines_.parent(place_.self, block);
   const size_t count = own_weight_ == 0 ? 0 : chunks_[p].count;
   const ChunkHead head{lane_, round_, p, 0, own_weight_};
   out.send(to, Kind::chunk_part, make_message(head, {&values_[chunks_[p].from], count}));
@@ -170,10 +173,15 @@ bool Reduction::fits(const Chunk& chunk, const Bytes& body, double weight) const
   return codec_ ? size <= codec_->bytes_for(chunk.count) : size == chunk.count * sizeof(float);
 }
 
+bool Reduction::expects_part(const Chunk& chunk, NodeId from) const {
+  return from != place_.self && (is_short_ || machines_.parent(from, chunk.block) == place_.self);
+}
+
 bool Reduction::on_message(const Envelope& message, Outbox& out) {
   Reader reader(message.body);
   const auto head = reader.get<ChunkHead>();
-  if (!reader.ok() || head.chunk >= chunks_.size() || message.from.value >= place_.nodes) {
+  if (!reader.ok() || head.chunk >= chunks_.size() || message.from.value >= place_.nodes ||
+      place_.leaves()) {
     refuse("an invalid chunk of a mean");
   }
   const Chunk& chunk = chunks_[head.chunk];
@@ -183,7 +191,7 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
   if (message.kind == Kind::chunk_mean) return take_mean(message, head, out);
   const bool is_open =
       head.round == round_ ? !(busy_ && ended_[head.chunk]) : head.round == round_ + 1;
-  if (!adds_up(chunk) || !is_open) {
+  if (!expects_part(chunk, message.from) || !is_open) {
     refuse("an unexpected contribution to a mean");
   }
   Gathered& gathered = rounds_[head.round][head.chunk];
@@ -191,19 +199,20 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
   Bytes& part = gathered.parts[message.from.value];
   if (!part.empty()) refuse("a duplicate contribution from a node");
   part = message.body;
-  return ++gathered.present == place_.nodes && add_up(head.chunk, gathered, out);
+  return count_part(head.chunk, gathered, out);
 }
 
 bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox& out) {
   const Chunk& chunk = chunks_[head.chunk];
-  const bool is_owner = !is_short_ && chunk.owner == message.from.value;
-  if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
+  const bool is_parent = !owns(chunk) && message.from == machines_.parent(place_.self, chunk.block);
+  if (!is_parent || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
     refuse("an unexpected mean");
   }
   copy_or_add(message.body, true, values_.subspan(chunk.from, chunk.count));
   ended_[head.chunk] = true;
   weight_ = head.weight;
-  send_next_part(message.from, out);
+  machines_.pass_on_mean(place_.self, chunk.block, message.body, out);
+  send_next_part(chunk.block, out);
   return end_chunk();
 }
 
@@ -218,11 +227,24 @@ void Reduction::copy_or_add(const Bytes& body, bool first, std::span<float> sum)
   (first ? vec().copy : vec().add)(sum.data(), payload_floats(body), sum.size());
 }
 
+bool Reduction::count_part(uint32_t p, Gathered& gathered, Outbox& out) {
+  const size_t from_other_machines = owns(chunks_[p]) ? machines_.count() - 1 : 0;
+  return ++gathered.present == machines_.nodes_with(place_.self).size() + from_other_machines &&
+         add_up(p, gathered, out);
+}
+
 bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
+  const Chunk& chunk = chunks_[p];
   ChunkHead head{lane_, round_, p, 0, 0};
   for (uint32_t node = 0; node < place_.nodes; ++node) {
     const bool own = node == place_.self.value;
     head.weight += own ? own_weight_ : weight_of(gathered.parts[node]);
+  }
+  if (!owns(chunk)) {
+    out.send(machines_.owner(chunk.block), Kind::chunk_part,
+             head.weight > 0 ? mean(head, gathered, own_weight_) : make_message(head, {}));
+    gathered.parts.clear();
+    return false;
   }
   // If all weights are 0, all nodes still hold the initial values, so this node's values are the
   // mean.
@@ -231,9 +253,7 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
   weight_ = head.weight;
   const Bytes mean_message = codec_ ? encoded_mean(head, gathered, own) : mean(head, gathered, own);
   gathered.parts.clear();
-  for (uint32_t step = 1; step < place_.nodes && !is_short_; ++step) {
-    out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::chunk_mean, mean_message);
-  }
+  if (!is_short_) machines_.pass_on_mean(place_.self, chunk.block, mean_message, out);
   ended_[p] = true;
   return end_chunk();
 }
@@ -253,14 +273,17 @@ Bytes Reduction::mean(const ChunkHead& head, const Gathered& gathered, double ow
   MutableBytes body(sizeof head + chunk.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);
   auto* mean = reinterpret_cast<float*>(body.data() + sizeof head);
+  if (!owns(chunk)) sum_.resize(chunk.count);
+  float* copy = owns(chunk) ? own : sum_.data();
   if (combines_means_) {
     for (size_t i = 0; i < chunk.count; ++i) {
       double sum = 0;
       for (size_t p = 0; p < parts.size(); ++p) sum += weights[p] * parts[p][i];
-      mean[i] = own[i] = static_cast<float>(sum / head.weight);
+      mean[i] = copy[i] = static_cast<float>(sum / head.weight);
     }
   } else {
-    write_mean(parts, static_cast<float>(1 / head.weight), mean, own, chunk.count);
+    write_mean(parts, owns(chunk) ? static_cast<float>(1 / head.weight) : 1, mean, copy,
+               chunk.count);
   }
   return std::move(body).freeze();
 }
@@ -309,8 +332,8 @@ bool Reduction::drain_residual(std::span<float> sum) {
   if (!codec_ || !codec_->biased()) return false;
   for (uint32_t p = 0; p < chunks_.size(); ++p) {
     Chunk& chunk = chunks_[p];
-    const bool own = chunk.owner == place_.self.value;
-    const bool under_way = busy_ && (own ? ended_[p] : p < blocks_[chunk.owner].next);
+    const bool own = owns(chunk);
+    const bool under_way = busy_ && (own ? ended_[p] : p < blocks_[chunk.block].next);
     const bool encoded = under_way && (own || own_weight_ > 0);
     chunk.feedback->drain_residual(sum.subspan(chunk.from, chunk.count),
                                    own ? static_cast<float>(weight_) : 1.0f, encoded);
@@ -323,11 +346,12 @@ std::optional<NodeId> Reduction::waits_for() const {
   const Round& round = rounds_.at(round_);
   for (const auto& [p, gathered] : round) {
     for (uint32_t node = 0; node < gathered.parts.size(); ++node) {
-      if (node != place_.self.value && gathered.parts[node].empty()) return NodeId{node};
+      if (expects_part(chunks_[p], NodeId{node}) && gathered.parts[node].empty())
+        return NodeId{node};
     }
   }
   for (size_t p = 0; p < chunks_.size(); ++p) {
-    if (!ended_[p]) return NodeId{chunks_[p].owner};
+    if (!ended_[p]) return machines_.parent(place_.self, chunks_[p].block);
   }
   return std::nullopt;
 }

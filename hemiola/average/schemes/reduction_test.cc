@@ -2,8 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cmath>
 #include <deque>
+#include <functional>
+#include <map>
 #include <memory>
 
 #include "hemiola/core/random.h"
@@ -14,10 +17,11 @@ namespace {
 
 // Nodes with a reduction each; a seed decides the order in which messages arrive.
 struct World {
-  World(uint32_t nodes, size_t floats, const Codec* codec = nullptr, uint32_t lane = kLaneOfMean) {
+  World(uint32_t nodes, size_t floats, const Codec* codec = nullptr, uint32_t lane = kLaneOfMean,
+        const std::vector<uint64_t>& machines = {}) {
     for (uint32_t n = 0; n < nodes; ++n) {
-      reductions.push_back(
-          std::make_unique<Reduction>(Place{NodeId{n}, nodes, 1}, lane, floats, codec, 7));
+      reductions.push_back(std::make_unique<Reduction>(Place{NodeId{n}, nodes, 1}, lane, floats,
+                                                       codec, 7, Reduction::kChunk, machines));
       values.emplace_back(floats);
       streams.emplace_back(nodes);
     }
@@ -35,6 +39,7 @@ struct World {
     for (auto& send : out.sends) {
       queue.push_back({NodeId{node}, send.to, Generation{1}, send.kind, send.body, send.stream});
       bytes += send.body.size();
+      bytes_between[{node, send.to.value}] += send.body.size();
     }
   }
   // Loses all messages in flight between two nodes.
@@ -69,6 +74,7 @@ struct World {
       if (!streams[message.to.value].admit(MessageArrived{message}, out)) continue;
       completions += reductions[message.to.value]->on_message(message, out);
       send_on_streams(message.to.value, out);
+      if (after_message) after_message();
     }
   }
 
@@ -77,14 +83,24 @@ struct World {
   std::vector<Streams> streams;
   std::deque<Envelope> queue;
   size_t completions = 0, bytes = 0;
+  std::map<std::pair<uint32_t, uint32_t>, size_t> bytes_between;  // by sender and receiver
+  std::function<void()> after_message;
 };
 
+std::vector<uint64_t> random_machines(uint64_t seed, uint32_t nodes) {
+  std::vector<uint64_t> machines;
+  for (uint32_t n = 0; n < nodes; ++n) machines.push_back(mix(seed, n) % 3);
+  return machines;
+}
+
 TEST(Reduction, All_nodes_get_the_weighted_mean_whatever_the_order_of_messages) {
-  for (uint64_t seed = 1; seed <= 40; ++seed) {
+  for (uint64_t seed = 1; seed <= 80; ++seed) {
     Random random(seed);
-    const auto nodes = static_cast<uint32_t>(1 + random.below(6));
-    const size_t floats = 1 + random.below(seed % 2 ? 3000 : 300'000);
-    World world(nodes, floats);
+    const bool has_machines = seed > 40;
+    const auto nodes = static_cast<uint32_t>(1 + random.below(has_machines ? 12 : 6));
+    const size_t floats = 1 + random.below(seed % 2 ? 3000 : has_machines ? 20 : 300'000);
+    World world(nodes, floats, nullptr, kLaneOfMean,
+                has_machines ? random_machines(seed, nodes) : std::vector<uint64_t>());
     for (int round = 0; round < 3; ++round) {
       std::vector<double> sum(floats);
       double weights = 0;
@@ -107,6 +123,48 @@ TEST(Reduction, All_nodes_get_the_weighted_mean_whatever_the_order_of_messages) 
         EXPECT_NEAR(world.values[0][i], sum[i] / weights, 1e-3);
       }
     }
+  }
+}
+
+TEST(Reduction, A_machine_sends_as_much_as_a_single_node_would) {
+  constexpr size_t kFloats = 30 * Reduction::kChunk;
+  const std::vector<uint64_t> machines{0, 1, 2, 1, 2, 2, 2};
+  const auto largest_excess = [&](const std::vector<uint64_t>& known_machines) {
+    World world(7, kFloats, nullptr, kLaneOfMean, known_machines);
+    for (uint32_t n = 0; n < 7; ++n) world.begin(n, 1);
+    Random random(1);
+    world.deliver_all(random);
+    EXPECT_EQ(world.completions, 7u);
+    std::vector<double> sent(3);
+    for (const auto& [link, bytes] : world.bytes_between) {
+      const uint64_t from = machines[link.first];
+      if (from != machines[link.second]) sent[from] += static_cast<double>(bytes);
+    }
+    return std::ranges::max(sent) / (4.0 / 3 * kFloats * sizeof(float));
+  };
+  EXPECT_NEAR(largest_excess(machines), 1, 0.001);
+  EXPECT_GT(largest_excess({}), 2);
+}
+
+// The values may be a program's model, from which it continues if a node fails.
+TEST(Reduction, At_any_time_a_value_is_either_unchanged_or_the_mean) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    World world(7, 500, nullptr, kLaneOfMean, random_machines(seed, 7));
+    for (uint32_t n = 0; n < 7; ++n) {
+      if (seed % 2 == 0) world.reductions[n]->combine_means_exactly();
+      std::ranges::fill(world.values[n], static_cast<float>(1 << n));
+      world.begin(n, 1);
+    }
+    const auto is_mean = [](float value) { return std::abs(value - 127.0 / 7) < 1e-4; };
+    world.after_message = [&] {
+      for (uint32_t n = 0; n < 7; ++n) {
+        for (const float value : world.values[n])
+          ASSERT_TRUE(value == static_cast<float>(1 << n) || is_mean(value)) << seed;
+      }
+    };
+    Random random(seed);
+    world.deliver_all(random, 0.05);
+    for (const auto& values : world.values) EXPECT_TRUE(std::ranges::all_of(values, is_mean));
   }
 }
 
