@@ -29,13 +29,16 @@ def _as_float32_array(tensor: torch.Tensor | None) -> np.ndarray | None:
     return tensor.contiguous().numpy()
 
 
-def make_room(device: torch.device, needed: int) -> None:
-    """Raises OutOfMemoryError if so many more bytes would not have fitted at PyTorch's peak."""
+def make_room(device: torch.device, needed: int, spares_cache: bool = False) -> None:
+    """Raises OutOfMemoryError if so many more bytes would not have fitted at PyTorch's peak.
+
+    With `spares_cache`, that peak includes what PyTorch has cached or lost to fragmentation.
+    """
     memory = torch.get_device_module(device)
     if not hasattr(memory, "mem_get_info"):
         return
-    room = (memory.mem_get_info(device)[0] + memory.memory_reserved(device)
-            - memory.max_memory_allocated(device))
+    peak = memory.max_memory_reserved if spares_cache else memory.max_memory_allocated
+    room = memory.mem_get_info(device)[0] + memory.memory_reserved(device) - peak(device)
     if needed > room:
         raise torch.OutOfMemoryError(f"{device} needs {needed / 1e6:.0f} MB of memory for that, "
                                      f"and has {max(room, 0) / 1e6:.0f} MB to spare")
@@ -84,7 +87,7 @@ class StepSums:
         keeps = self._engine.workers > 1 and self._steps_done >= 2 and self._has_room_for_results
         try:
             for device, size in self._sums.missing_bytes_of_results().items() if keeps else ():
-                make_room(device, size)
+                make_room(device, size, spares_cache=True)
             self._link.take_results(self._sums.keep_results(keeps))
         except torch.OutOfMemoryError:  # the program then uploads them itself, after the commit
             self._has_room_for_results = False

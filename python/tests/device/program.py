@@ -107,15 +107,14 @@ def with_default_sums():
 def exchanges(spare_mb):
     """What each step has cost, in bytes for each parameter, with only so much memory to spare."""
     torch.use_deterministic_algorithms(False)
-    device, size = hemiola.torch.device(), 3_000_000
+    device, size = hemiola.torch.device(), 3 << 20
     model = nn.ParameterList(torch.zeros(size // 3) for _ in range(3)).to(device)
     optimizer, costs = torch.optim.SGD(model.parameters(), 1), []
     with hemiola.torch.join(model, optimizer, settings={"checkpoint.every": "none"}) as run:
         for step in run.loader(torch.arange(8 * 4.0), 4, 1, shuffle=False):
-            if step.number == 2:
-                torch.cuda.empty_cache()
-                os.environ["FAKE_CUDA_MB"] = str(torch.cuda.max_memory_allocated() // 10**6
-                                                 + int(spare_mb))
+            # The node decides in this step. The comparison of the models at the end needs more.
+            spare = int(spare_mb) if step.number == 2 else 1000
+            os.environ["FAKE_CUDA_MB"] = str(torch.cuda.max_memory_reserved() // 10**6 + spare)
             counters.up_pinned = counters.up_pageable = 0
             for x in step:
                 for parameter in model:
