@@ -1,6 +1,7 @@
 #include "hemiola/steps/machine_sum.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace hemiola::steps {
@@ -20,9 +21,10 @@ std::span<const Chunk> SumPlan::chunks_in(size_t range) const {
 void MachineSum::on_message(const Envelope& message) {
   require_well_formed(machines_.neighbours().contains(message.from));
   Progress& progress = progress_[message.from];
+  require_well_formed(!progress.has_result);
   if (message.kind == Kind::sums_ready) progress.sums = decode<SumsReady>(message.body);
   if (message.kind == Kind::range_ready) ++progress.published;
-  if (message.kind == Kind::ranges_taken) ++finished_neighbours_;
+  if (message.kind == Kind::ranges_taken) progress.has_result = true;
 }
 
 void MachineSum::begin(const SumPlan& plan, const StepOutcome& outcome, OwnSum own) {
@@ -39,7 +41,7 @@ bool MachineSum::poll(Outbox& out) {
     begin_downloads();
   }
   const bool has_announced = announce_sums(out), has_taken = take_range();
-  if (has_result() && !std::exchange(has_announced_result_, true))
+  if (has_result() && !std::exchange(progress_[self_].has_result, true))
     send_to_neighbours(Kind::ranges_taken, {}, out);
   return has_announced || has_taken;
 }
@@ -144,8 +146,9 @@ bool MachineSum::has_result() const {
 }
 
 bool MachineSum::is_finished() const {
-  return has_announced_result_ && (finished_neighbours_ == machines_.neighbours().size() ||
-                                   sabotage_ == Sabotage::finishes_before_readers);
+  if (!plan_ || !progress_.at(self_).has_result) return false;
+  return std::ranges::all_of(std::views::values(progress_), &Progress::has_result) ||
+         sabotage_ == Sabotage::finishes_before_readers;
 }
 
 MappedSegment MachineSum::segment_of(NodeId node) const {

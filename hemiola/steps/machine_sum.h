@@ -86,6 +86,7 @@ class MachineSum {
   struct Progress {
     std::optional<SumsReady> sums;
     size_t published = 0, taken = 0;  // ranges of which the node is the delegate
+    bool has_result = false;
   };
 
   void begin_downloads();
@@ -108,8 +109,7 @@ class MachineSum {
   bool has_begun_downloads_ = false;
   std::vector<size_t> downloads_after_;  // by range: how many were requested after its last one
   std::map<NodeId, Progress> progress_;  // of this machine's nodes
-  size_t ranges_taken_ = 0, finished_neighbours_ = 0;
-  bool has_announced_result_ = false;
+  size_t ranges_taken_ = 0;
 };
 
 }  // namespace hemiola::steps

@@ -376,6 +376,8 @@ bool StepStateMachine::serve_arrival(Arrive& call, Instant now, Outbox& out) {
 bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out) {
   Claim& claim = call.claim;
   if (call.only_if_leased && !lease_.is_granted()) return true;
+  require_well_formed(has_claimed_ || !lease_.is_granted() ||
+                      lease_.current().index == claim.index);
   if (has_claimed_) {
     if (!claim_answer_) return false;
     has_claimed_ = false;

@@ -133,9 +133,10 @@ def test_with_default_sums_two_gpus_agree_with_one_to_within_rounding_and_stage_
 @pytest.mark.parametrize("spare_mb, bytes_kept", [(1000, 4), (10, 0)])
 def test_results_are_uploaded_once_into_memory_that_a_node_can_do_without(spare_mb, bytes_kept):
     for node in results_of("exchanges", spare_mb, nodes=2):
-        before, *_, last = node["costs"][1:]
+        last = node["costs"][-1]
+        assert node["kept"] == [4 * step + 1.5 for step in range(8)]
         assert node["weights"] == [-sum(range(32)) / 4]
-        assert last["kept"] - before["kept"] == pytest.approx(bytes_kept, abs=0.1)
+        assert last["more_memory"] == pytest.approx(bytes_kept, abs=0.1)
         assert (last["up"], last["pageable"]) == pytest.approx((4, 0), abs=0.01)
 
 

@@ -6,6 +6,14 @@
 #include <utility>
 
 namespace hemiola::runtime {
+namespace {
+
+// The gradients of rows are multiplied by the weight on the host, which must therefore wait for it.
+bool runs_ahead(const WorkerGeneration& generation, const Contribution& contribution) {
+  return contribution.device && !generation.node.steps->rows;
+}
+
+}  // namespace
 
 std::optional<uint32_t> MicroBatchLoop::first(uint32_t count) {
   constexpr uint32_t kMaxMicroBatches = 1 << 20;
@@ -119,7 +127,10 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
   require_valid(contribution);
   const uint32_t index = *std::exchange(computing_, std::nullopt);
   std::vector<steps::RowGradient> rows = pushes_.end_micro_batch();
-  if (!model_.is_local()) return contribute_exact(index, contribution, std::move(rows));
+  if (!model_.is_local()) {
+    return contribute_exact({index, contribution, std::move(rows),
+                             contribution.device ? contribution.device->summarise() : nullptr});
+  }
   meter_.end_work();
   local_.add(contribution);
   slot_.try_once(
@@ -128,51 +139,68 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
   return true;
 }
 
-bool MicroBatchLoop::contribute_exact(uint32_t index, const Contribution& contribution,
-                                      std::vector<steps::RowGradient> rows) {
-  const bool is_audit = std::exchange(is_audit_, false);
-  const auto summary = contribution.device ? contribution.device->summarise() : nullptr;
-  bool is_charged = false, is_added = false, is_on_device = summary != nullptr;
-  const auto attempt = [&](WorkerGeneration& generation) {
-    if (is_added) return;  // the node has already reported the micro-batch to the new leader
-    if (!std::exchange(is_charged, true)) generation.cost_injector.step(contribution.examples);
-    // The gradients of rows are multiplied by the weight on the host.
-    const bool runs_ahead = summary && !generation.node.steps->rows;
-    if (is_on_device ? !runs_ahead : !meet(generation)) return;
-    if (is_audit) {
-      steps::AnswerAudit call;
-      call.answer = model_.answer_for(contribution, rows);
-      meter_.add_own_time(OwnWork::checking, generation.port.peek_time() - began_);
-      return call_steps(generation, call);
+bool MicroBatchLoop::contribute_exact(Offer offer) {
+  if (offer.summary) {
+    if (meter_.is_slowed_down()) {
+      offer.summary->wait();  // the delay is a multiple of its time
+    } else {
+      meter_.begin_overlap();
     }
-    steps::ClaimMicroBatch claim;
-    claim.claim = {.step = model_.steps_done(), .index = index, .runs_ahead = runs_ahead};
-    claim.only_if_leased = is_on_device;
-    call_steps(generation, claim);
-    if (!claim.claim.accepted) return;
-    const Instant began = generation.port.peek_time();
-    generation.node.steps->add(index, model_.micro_batches(), contribution, summary,
-                               std::move(rows));
-    is_added = true;
-    if (!summary) meter_.add_own_time(OwnWork::adding, generation.port.peek_time() - began);
-    steps::ReportMicroBatch report;
-    call_steps(generation, report);
-  };
-  if (is_on_device) {
-    meter_.is_slowed_down() ? summary->wait() : meter_.begin_overlap();
-    slot_.until_done(attempt, boundaries_.save_alone);
-    if (on_device_) std::exchange(on_device_, nullptr)->wait();
-    if (is_added) {
-      on_device_ = summary;
-      return true;
-    }
+    enqueue_if_leased(offer);
+    const auto earlier = std::exchange(on_device_, offer.is_added ? offer.summary : nullptr);
+    if (earlier) earlier->wait();
+    if (offer.is_added) return true;
     // Without a lease, the first node whose device finishes the micro-batch should get it.
-    summary->wait();
-    is_on_device = false;
+    offer.summary->wait();
   }
   end_computing();
+  audit_or_claim(offer);
+  return offer.is_added;
+}
+
+void MicroBatchLoop::enqueue_if_leased(Offer& offer) {
+  const auto attempt = [&](WorkerGeneration& generation) {
+    charge(generation, offer);
+    if (runs_ahead(generation, offer.what)) claim_and_add(generation, offer, true);
+  };
+  slot_.try_once(attempt, boundaries_.save_alone);  // a lease ends with its generation
+}
+
+void MicroBatchLoop::audit_or_claim(Offer& offer) {
+  const bool is_audit = std::exchange(is_audit_, false);
+  const auto attempt = [&](WorkerGeneration& generation) {
+    if (offer.is_added) return;  // the node has already reported the micro-batch to the new leader
+    charge(generation, offer);
+    if (!meet(generation)) return;
+    if (!is_audit) return claim_and_add(generation, offer, false);
+    steps::AnswerAudit call;
+    call.answer = model_.answer_for(offer.what, offer.rows);
+    meter_.add_own_time(OwnWork::checking, generation.port.peek_time() - began_);
+    call_steps(generation, call);
+  };
   slot_.until_done(attempt, boundaries_.save_alone);
-  return is_added;
+}
+
+void MicroBatchLoop::claim_and_add(WorkerGeneration& generation, Offer& offer,
+                                   bool only_if_leased) {
+  steps::ClaimMicroBatch claim;
+  claim.claim = {.step = model_.steps_done(),
+                 .index = offer.index,
+                 .runs_ahead = runs_ahead(generation, offer.what)};
+  claim.only_if_leased = only_if_leased;
+  call_steps(generation, claim);
+  if (!claim.claim.accepted) return;
+  const Instant began = generation.port.peek_time();
+  generation.node.steps->add(offer.index, model_.micro_batches(), offer.what, offer.summary,
+                             std::move(offer.rows));
+  offer.is_added = true;
+  if (!offer.summary) meter_.add_own_time(OwnWork::adding, generation.port.peek_time() - began);
+  steps::ReportMicroBatch report;
+  call_steps(generation, report);
+}
+
+void MicroBatchLoop::charge(WorkerGeneration& generation, Offer& offer) {
+  if (!std::exchange(offer.is_charged, true)) generation.cost_injector.step(offer.what.examples);
 }
 
 void MicroBatchLoop::end_step(const steps::CommittedStep& step) {

@@ -31,12 +31,24 @@ class MicroBatchLoop {
   std::span<const UpcomingMicroBatch> upcoming() const { return upcoming_; }
 
  private:
+  // A contribution to an exact step, on its way into the sum. An attempt may be repeated.
+  struct Offer {
+    uint32_t index = 0;
+    const Contribution& what;
+    std::vector<steps::RowGradient> rows;
+    std::shared_ptr<MicroBatchSummary> summary;  // if it is on a device
+    bool is_charged = false, is_added = false;
+  };
+
   void take_share();
   void next_exact();
   void take_next(bool only_if_leased);
   void end_computing();
-  bool contribute_exact(uint32_t index, const Contribution& contribution,
-                        std::vector<steps::RowGradient> rows);
+  bool contribute_exact(Offer offer);
+  void enqueue_if_leased(Offer& offer);
+  void audit_or_claim(Offer& offer);
+  void claim_and_add(WorkerGeneration& generation, Offer& offer, bool only_if_leased);
+  static void charge(WorkerGeneration& generation, Offer& offer);
   void end_step(const steps::CommittedStep& step);
   bool meet(WorkerGeneration& generation);
   void require_valid(const Contribution& contribution) const;

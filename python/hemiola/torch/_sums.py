@@ -66,6 +66,7 @@ class StepSums:
         self._is_on_devices: bool | None = None  # None until the step's first micro-batch
         self._steps_done = 0  # in this process
         self._has_room_for_results = True
+        self._room_for_results: dict[torch.device, int] = {}  # in bytes, as far as it is checked
         self._has_measured_step = self._has_warned = False
         if not devices or not sum_on_device:
             return
@@ -86,8 +87,10 @@ class StepSums:
         # PyTorch's peak is known once a step has begun with the optimizer's state in place.
         keeps = self._engine.workers > 1 and self._steps_done >= 2 and self._has_room_for_results
         try:
-            for device, size in self._sums.missing_bytes_of_results().items() if keeps else ():
-                make_room(device, size, spares_cache=True)
+            for device, size in self._sums.bytes_of_results().items() if keeps else ():
+                if more := size - self._room_for_results.get(device, 0):
+                    make_room(device, more, spares_cache=True)
+                    self._room_for_results[device] = size
             self._link.take_results(self._sums.keep_results(keeps))
         except torch.OutOfMemoryError:  # the program then uploads them itself, after the commit
             self._has_room_for_results = False
@@ -116,15 +119,24 @@ class StepSums:
         A result is None if its tensor is unused. It is on the device of its parameter, and for a
         buffer on any. Its type is float32, or that of a narrower parameter.
         """
-        self._is_on_devices = None
+        has_left_devices, self._is_on_devices = self._is_on_devices is False, None
         self._steps_done += 1
-        if self._copier:
-            self._copier.end_step()
-        if self._sums:
-            place, used, not_finite = self._engine.place_of_result(len(self._sizes))
-            if place != "host":
-                weight = self._engine.totals()[1] if place == "device_sums" else None
-                return self._sums.results(used, not_finite, weight)
+        results = self._results_on_devices(self._sums) if self._sums else None
+        # Not earlier, because the result may have been uploaded before this node's first term.
+        if self._sums and has_left_devices:
+            self._sums.release()
+        return self._results_on_host() if results is None else results
+
+    def _results_on_devices(self, sums: DeviceSum) -> list[torch.Tensor | None] | None:
+        place, used, not_finite = self._engine.place_of_result(len(self._sizes))
+        if self._copier and not not_finite:  # or else nothing may have been uploaded
+            self._copier.release_unused_neighbours()
+        if place == "host":
+            return None
+        return sums.results(used, not_finite,
+                            self._engine.totals()[1] if place == "device_sums" else None)
+
+    def _results_on_host(self) -> list[torch.Tensor | None]:
         results = [array if array is None else torch.from_numpy(array)
                    for array in map(self._engine.result, range(len(self._sizes)))]
         return self._uploaded(results) if self._devices else results
@@ -133,8 +145,11 @@ class StepSums:
         if self._sums:
             self._summaries.close()
             self._link.close()
-        if (not self._copier or self._copier.close()) and self._memory:
-            self._memory.close()
+        if not self._copier or self._copier.close():
+            if self._sums:
+                self._sums.release()  # the engine still refers to it
+            if self._memory:
+                self._memory.close()
         self._sums = self._copier = self._memory = None
 
     def _prepare_on_host(self, tensors: Tensors, examples: int, weight: Number,
@@ -195,7 +210,7 @@ class StepSums:
         except torch.OutOfMemoryError as error:
             if not is_first:
                 raise
-            self._leave_devices_for_this_step(sums, str(error))
+            self._leave_devices_for_this_step(str(error))
             return False
         self._is_on_devices = True
         return True
@@ -207,11 +222,10 @@ class StepSums:
         owner = self._owners[number]
         return owner if owner.requires_grad and owner.numel() == self._sizes[number] else None
 
-    def _leave_devices_for_this_step(self, sums: DeviceSum, reason: str) -> None:
+    def _leave_devices_for_this_step(self, reason: str) -> None:
         """The peak may be that of loading or of an evaluation, so it is measured over this step."""
         self._link.take_results([])
         self._link.wait_until_idle()  # an abandoned download would spoil the sums
-        sums.release()
         self._is_on_devices = False
         if self._has_measured_step:
             self._warn(reason)

@@ -465,6 +465,16 @@ def test_a_hash_is_that_of_the_cpu_and_notices_any_bit(size):
     assert hashes.hash_each({key: value.to(DEVICE) for key, value in variants.items()}) == found
 
 
+def test_the_sum_is_freed_when_local_steps_begin():
+    model, allocated = nn.Linear(1000, 1000).to(DEVICE), []
+    with join(model, scheme="diloco(2)", settings={"sync.warm_start": 0.5}) as run:
+        for step in run.loader(range(4), 1, 1):
+            for _ in step:
+                allocated.append(torch.cuda.memory_allocated(DEVICE))
+                model.weight.sum().backward()
+    assert allocated[1] - allocated[3] >= model.weight.nbytes
+
+
 def test_local_steps_end_as_on_the_cpu():
     model = nn.Sequential(nn.Linear(300, 4), nn.BatchNorm1d(4))
     assert_same(*(train(model, device, scheme="diloco(2)")[0] for device in (DEVICE, "cpu")))

@@ -16,6 +16,7 @@ from unittest import mock
 import fake_cuda
 import hemiola.torch
 import torch
+from hemiola.torch._sums import StepSums
 from jobs import wait_for_join_requests
 from safetensors.torch import load_file
 from torch import nn
@@ -109,22 +110,31 @@ def exchanges(spare_mb):
     torch.use_deterministic_algorithms(False)
     device, size = hemiola.torch.device(), 3 << 20
     model = nn.ParameterList(torch.zeros(size // 3) for _ in range(3)).to(device)
-    optimizer, costs = torch.optim.SGD(model.parameters(), 1), []
+    optimizer, costs, kept, held = torch.optim.SGD(model.parameters(), 1), [], [], []
+
+    def begin_step(sums, original=StepSums.begin_step):
+        original(sums)
+        held.append(torch.cuda.memory_allocated())
+
+    StepSums.begin_step = begin_step
     with hemiola.torch.join(model, optimizer, settings={"checkpoint.every": "none"}) as run:
         for step in run.loader(torch.arange(8 * 4.0), 4, 1, shuffle=False):
             # The node decides in this step. The comparison of the models at the end needs more.
             spare = int(spare_mb) if step.number == 2 else 1000
             os.environ["FAKE_CUDA_MB"] = str(torch.cuda.max_memory_reserved() // 10**6 + spare)
             counters.up_pinned = counters.up_pageable = 0
+            before, held[:] = torch.cuda.memory_allocated(), []
             for x in step:
                 for parameter in model:
                     parameter.grad = torch.full_like(parameter, x.item())
                 time.sleep(0.05)  # so both nodes get some
-            optimizer.step()
-            optimizer.zero_grad()
             costs.append({"up": counters.up_pinned / size, "pageable": counters.up_pageable / size,
-                          "kept": torch.cuda.memory_allocated() / size})
-    return {"costs": costs, "weights": torch.cat(list(model)).unique().tolist()}
+                          "more_memory": (held[0] - before) / size})
+            optimizer.step()
+            kept.append(model[0].grad)
+            optimizer.zero_grad()
+    return {"costs": costs, "kept": [gradient[0].item() for gradient in kept],
+            "weights": torch.cat(list(model)).unique().tolist()}
 
 
 def kilobytes_of(field):

@@ -48,7 +48,7 @@ class Copier:
         self._memory = memory
         self._own_results = memory.owner.ctypes.data
         self._neighbours: dict[int, PinnedMemory] = {}  # by the address of their results
-        self._neighbours_of_step: set[int] = set()
+        self._used_neighbours: set[int] = set()
         self._threads = [
             threading.Thread(target=self._serve, args=job, name=f"hemiola {name}", daemon=True)
             for name, *job in [("downloads", link.take_downloads, self._download),
@@ -56,11 +56,11 @@ class Copier:
         for thread in self._threads:
             thread.start()
 
-    def end_step(self) -> None:
-        """Releases the memory of the nodes that have left."""
-        for address in self._neighbours.keys() - self._neighbours_of_step:
+    def release_unused_neighbours(self) -> None:
+        """Unpins and unmaps the memory from which nothing was uploaded since the last call."""
+        for address in self._neighbours.keys() - self._used_neighbours:
             self._neighbours.pop(address).close()
-        self._neighbours_of_step.clear()
+        self._used_neighbours.clear()
 
     def close(self) -> bool:
         """Returns False if a copy hangs. The memory must then stay pinned."""
@@ -69,8 +69,8 @@ class Copier:
             thread.join(_CLOSE_SECONDS / len(self._threads))
         if any(thread.is_alive() for thread in self._threads):
             return False
-        self._neighbours_of_step.clear()
-        self.end_step()
+        self._used_neighbours.clear()
+        self.release_unused_neighbours()
         return True
 
     def _download(self, requests: Sequence[tuple[int | None, np.ndarray]]) -> None:
@@ -98,7 +98,7 @@ class Copier:
     def _memory_at(self, address: int, part: np.ndarray) -> PinnedMemory:
         if address == self._own_results:
             return self._memory
-        self._neighbours_of_step.add(address)
+        self._used_neighbours.add(address)
         if address not in self._neighbours:
             self._neighbours[address] = PinnedMemory(part, self._memory.device, is_read_only=True)
         return self._neighbours[address]

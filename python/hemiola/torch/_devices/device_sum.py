@@ -50,6 +50,7 @@ class DeviceSum:
         self._groups: list[Group] = []
         self._runs: list[_Run] = []
         self._units: Units | None = None
+        self._program_streams: dict[torch.device, torch.Stream] = {}
         self._program_events: dict[torch.device, torch.Event] = {}
 
     def bytes_for(self, values: int) -> int:
@@ -71,12 +72,11 @@ class DeviceSum:
             self._runs = sorted([*self._runs, *self._runs_of(group)], key=lambda run: run.first)
             self.unreserved -= shapes.keys()
 
-    def missing_bytes_of_results(self) -> dict[torch.device, int]:
-        missing: dict[torch.device, int] = defaultdict(int)
+    def bytes_of_results(self) -> dict[torch.device, int]:
+        sizes: dict[torch.device, int] = defaultdict(int)
         for bucket in self._buckets():
-            if bucket.results is None:
-                missing[bucket.sums.device] += 4 * bucket.sums.numel()
-        return missing
+            sizes[bucket.sums.device] += 4 * bucket.sums.numel()
+        return sizes
 
     def keep_results(self, keeps: bool) -> list[int]:
         """Allocates or frees the targets of uploads, and returns the tensors that have one."""
@@ -89,8 +89,10 @@ class DeviceSum:
 
     def mark_program(self) -> None:
         """Copies that begin from now on wait for what the program has launched so far."""
-        self._program_events = {device: torch.accelerator.current_stream(device).record_event()
-                                for device in self.devices}
+        self._program_streams = {device: torch.accelerator.current_stream(device)
+                                 for device in self.devices}
+        self._program_events = {device: stream.record_event()
+                                for device, stream in self._program_streams.items()}
 
     @torch.no_grad()
     def maxima(self, tensors: Tensors) -> list[Maxima]:
@@ -122,6 +124,7 @@ class DeviceSum:
                     results[number] = result if used[number] else None
         for number in not_finite:
             results[number].fill_(math.nan)  # type: ignore[union-attr]
+        assert [result is not None for result in results] == used
         return results
 
     @property
@@ -134,9 +137,11 @@ class DeviceSum:
             torch.accelerator.current_stream(device).wait_event(event)
 
     def download_magnitudes(self, target: np.ndarray) -> None:
+        """It uses the program's stream, and thus the memory that PyTorch has cached for that."""
         for group in self._groups:
             if isinstance(group, RoundedGroup):
-                group.download_magnitudes(target)
+                with self._program_streams[group.kind.device]:
+                    group.download_magnitudes(target)
 
     def pair_with_sums(self, first: int,
                        vector: torch.Tensor) -> list[tuple[torch.Tensor, torch.Tensor]]:

@@ -151,9 +151,11 @@ class Group:
                                 [tensors[number] for number in numbers], alpha=weight)
 
     def uploaded_results(self) -> Iterator[tuple[int, torch.Tensor]]:
+        """Hands over their memory, because a program may keep a gradient for later steps."""
         for bucket in self.buckets:
-            assert bucket.results is not None
-            yield from zip(bucket.numbers, bucket.views(bucket.results.to(self._type_of_results)))
+            results, bucket.results = bucket.results, None
+            assert results is not None
+            yield from zip(bucket.numbers, bucket.views(results.to(self._type_of_results)))
 
     def own_results(self, total_weight: float) -> Iterator[tuple[int, torch.Tensor]]:
         """Of a step whose micro-batches are all in these sums."""

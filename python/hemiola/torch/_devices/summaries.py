@@ -2,7 +2,6 @@
 
 import contextlib
 import itertools
-import math
 import queue
 import threading
 from collections.abc import Sequence
@@ -17,10 +16,12 @@ type Number = float | torch.Tensor  # a tensor has no dimensions, and is on an a
 # The numbers of some tensors, and a vector with the largest magnitude of each.
 Maxima = tuple[Sequence[int], torch.Tensor]
 
+_LARGEST_WEIGHT = torch.finfo(torch.float32).max
+
 
 def checked_weight(weight: float) -> float:
-    if not 0 <= weight < math.inf:
-        raise Error(f"step.weight() was given {weight}, but needs a number of 0 or more")
+    if not 0 <= weight <= _LARGEST_WEIGHT:
+        raise Error(f"step.weight() was given {weight}, but needs a finite number of 0 or more")
     return weight
 
 
