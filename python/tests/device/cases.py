@@ -76,6 +76,21 @@ def test_the_sum_has_the_bits_of_the_engines_kernel(precision, compress, monkeyp
                        if gradient is not None] for steps in (on_device, on_host)))
 
 
+@pytest.mark.parametrize("compress", [None, "quantise(8)"])
+@pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])
+def test_a_result_in_16_bits_is_rounded_by_way_of_float32_as_in_a_larger_job(dtype, compress):
+    def gradient_on(device):
+        model = nn.ParameterList([torch.zeros(1 << 19, dtype=dtype)]).to(device)
+        with join(model, compress=compress) as run:
+            for step in run.loader(range(2), 2, 1):
+                for _ in step:
+                    step.weight(0.37 + step.micro_batch)
+                    model[0].grad = torch.randn(1 << 19).to(model[0])
+                return model[0].grad.cpu()
+
+    assert_same(gradient_on(DEVICE), gradient_on("cpu"))
+
+
 @pytest.mark.parametrize("options", [{"precision": "float32"}, {}, {"compress": "quantise(8)"}])
 def test_a_program_runs_ahead_with_a_tensor_as_its_weight_batch_norm_and_a_loss_scaler(options):
     model = nn.Sequential(nn.Linear(64, 4), nn.BatchNorm1d(4)).to(DEVICE)

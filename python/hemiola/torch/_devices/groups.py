@@ -163,7 +163,11 @@ class Group:
         for bucket in self.buckets:
             results = torch.empty_like(bucket.sums, dtype=self._type_of_results)
             for piece in bucket.pieces:
-                torch.mul(self._total(piece), factors[piece.in_group], out=results[piece.in_bucket])
+                total, target = self._total(piece), results[piece.in_bucket]
+                if target.dtype is torch.float32:
+                    torch.mul(total, factors[piece.in_group], out=target)
+                else:  # it is rounded twice, like a result of the engine
+                    target.copy_(torch.mul(total, factors[piece.in_group], out=piece.scratch))
             yield from zip(bucket.numbers, bucket.views(results))
 
     def _factors(self, divisor: float) -> torch.Tensor:
@@ -199,7 +203,6 @@ class Group:
 
     @property
     def _type_of_results(self) -> torch.dtype:
-        """PyTorch narrows to 16 bits by way of float32, as the engine's results do."""
         return self.kind.dtype if self.kind.dtype.itemsize == 2 else torch.float32
 
 
