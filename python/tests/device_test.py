@@ -102,6 +102,11 @@ def test_the_error_of_a_device_has_one_traceback():
     assert job.wait() != 0 and job.output.count("Traceback") == 1
 
 
+def test_the_error_of_a_kernel_names_the_examples_of_both_micro_batches_in_flight():
+    job = Job(PROGRAM, "late_error", nodes=1)
+    assert job.wait() == 1 and "examples [6]" in job.output and "examples [5]" in job.output
+
+
 def test_more_buffers_take_no_more_launches_and_none_takes_a_wait():
     [[few, many]] = results_of("costs_of_buffers", 6, 24, env={"FAKE_CUDA_VALUES": "0"})
     assert few == many

@@ -420,6 +420,16 @@ def failing_device():
                 model.bias.item()
 
 
+def late_error():
+    """The kernel of a micro-batch fails while the program is in the next one."""
+    model = nn.Linear(1, 1).cuda()
+    run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+    for step in run.loader(range(8), 4, 1, shuffle=False):
+        for example in step:
+            counters.error = 710 if example == 6 else 0
+            model.bias.sum().backward()
+
+
 def costs_of_buffers(*depths):
     """The launches and waits of remember(), take() and apply(), for each number of layers."""
     torch.use_deterministic_algorithms(False)
