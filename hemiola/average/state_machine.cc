@@ -48,6 +48,7 @@ void AverageStateMachine::prepare_borrowed_handover() {
   for (const WorkerId w : replica_group_.local()) {
     const ReplicaGroup::State& state = replica_group_.state(w);
     if (state.has_all_changes() || state.mean) replicas_.of(w).forget_values();
+    if (!state.updates.empty()) replicas_.of(w).withdraw_update();
   }
 }
 
@@ -147,7 +148,18 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
       strategy_->state(*static_cast<CheckpointCall&>(call).fields);
       out.complete(call);
       return;
+    case AverageOp::lend:
+      return on_lend(static_cast<LendCall&>(call), out);
   }
+}
+
+void AverageStateMachine::on_lend(LendCall& call, Outbox& out) {
+  ReplicaGroup::State& state = replica_group_.state(call.worker);
+  state.is_lent = call.lends;
+  if (!call.lends) state.is_uncollected.clear();  // the next rows include these changes
+  strategy_->rows_changed_hands(call.worker);
+  call.updates = replica_group_.take_updates(call.worker);
+  out.complete(call);
 }
 
 // A delay rule gives each step its own weight, so the changes must then be collected after every
@@ -156,10 +168,16 @@ void AverageStateMachine::on_step(StepCall& call, Instant now, Outbox& out) {
   const WorkerId worker = call.worker;
   const DelayRule& delay = replica_group_.options().delay;
   ReplicaGroup::State& state = replica_group_.state(worker);
+  state.is_collected = strategy_->needs_values(worker) || state.changes > 0 || delay != DelayRule{};
+  call.needs_rows = state.is_collected && !call.has_rows;
+  if (call.needs_rows) return out.complete(call);
   state.step = &call;
   call.delay = state.changes;
-  state.is_collected = strategy_->needs_values(worker) || state.changes > 0 || delay != DelayRule{};
-  if (state.is_collected) {
+  if (state.is_collected && replicas_.of(worker).can_be_lent() &&
+      strategy_->works_in_background() && delay == DelayRule{} &&
+      state.offered_changes == state.changes) {
+    state.is_uncollected.assign(replica_group_.chunks(), true);
+  } else if (state.is_collected) {
     replicas_.of(worker).collect_changes(strategy_->step_weight(worker) *
                                          delay.weight(state.changes, strategy_->expected_delay()));
     require_finite(replica_group_.values(worker));
@@ -253,7 +271,7 @@ void AverageStateMachine::end_pass(Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
     if (!replicas_.shared()) replicas_.of(w).update_rows();
-    state.changes = 0;  // the next step begins with the values after all exchanges
+    state.changes = state.offered_changes = 0;  // the next step begins after all exchanges
     out.complete(*std::exchange(state.idle, nullptr));
   }
 }

@@ -54,6 +54,7 @@ class AverageStateMachine : public StateMachine {
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_step(StepCall& call, Instant now, Outbox& out);
+  void on_lend(LendCall& call, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_idle(const Envelope& message);
   void announce_idle(Outbox& out);

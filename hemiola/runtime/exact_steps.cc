@@ -36,7 +36,9 @@ std::span<float> ExactSteps::result(size_t tensor) const {
   if (worker_->program.micro_batches() > 0) worker_->operations.require_outside_loops("result()");
   return worker_->program.result(tensor);
 }
-const StepTotals& ExactSteps::totals() const { return worker_->program.last_step().totals; }
+const StepTotals& ExactSteps::totals() const {
+  return worker_->local.totals(worker_->program.last_step());
+}
 StepMemory ExactSteps::pinnable_memory() { return worker_->program.pinnable_memory(); }
 std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const {
   return worker_->micro_batches.upcoming();

@@ -123,9 +123,9 @@ Table Run::table(TableSpec spec, TableDetails details) {
   worker_.model.optimizers.add_table(id, worker_.variables);
   return {worker_, id};
 }
-void Run::replica(const std::string& name, std::span<float> values, size_t statistics) {
-  const auto table_to_train = worker_.declared.add_replica(name, values, statistics);
-  if (table_to_train) worker_.model.mirrored.add(*table_to_train, values, statistics);
+void Run::replica(const std::string& name, const AveragedValues& memory) {
+  const auto table_to_train = worker_.declared.add_replica(name, memory);
+  if (table_to_train) worker_.model.mirrored.add(*table_to_train, memory);
 }
 
 ExactSteps Run::exact_steps(ExactModel model) {

@@ -25,6 +25,9 @@ class MicroBatchSummary {
     std::vector<double> values;
     // By tensor: its largest magnitude, NaN if any value is NaN, or negative if it is unused.
     std::vector<float> largest;
+    // From the beginning of its launch, or from the end of the one before if that was later, to its
+    // end on the device. Local steps need this, because no call of theirs waits for that end.
+    double seconds = 0;
   };
 
   // Returns null until the device has computed the micro-batch. Any thread may call it.

@@ -77,9 +77,15 @@ struct AveragedValues {
   // How many values at the end of `values` are not trained, such as the running variance of batch
   // normalisation. They are averaged only in collective operations.
   size_t statistics = 0;
-  // Optional, for a model that is kept elsewhere, such as on a GPU: the first is called before the
-  // engine uses `values`, and the second when it may have changed them.
-  std::function<void()> copy_from_model = {}, copy_to_model = {};
+  // The rest is for a model that is kept elsewhere, such as on a GPU. The functions are called on
+  // the program's thread, for `count` values from `first` on, and only when the scheme needs them.
+  using Copy = std::function<void(size_t first, size_t count)>;
+  // Both return when the copy is complete.
+  Copy copy_from_model = {}, copy_to_model = {};
+  // Optional. It promises that the program uses the trained `values` only in these functions, so
+  // that the engine may work on them while the model computes. It need not wait for a device: the
+  // range stays unchanged until the next copy_from_model() has returned.
+  Copy add_to_model = {};
 };
 
 // The state that all workers keep equal: the model, its optimizer, and whatever else the steps
@@ -153,7 +159,7 @@ struct Contribution {
   // as the training loss.
   std::vector<double> values = {};
   // If set, this has the micro-batch (device_sum.h), and `tensors`, `weight` and `values` are
-  // ignored. It must not be set while ExactSteps::is_audit().
+  // ignored. A local step only asks it for the summary. It must not be set while is_audit().
   std::shared_ptr<DeviceSum> device = nullptr;
 
   double weight_in_mean() const { return weight < 0 ? static_cast<double>(examples) : weight; }
@@ -227,7 +233,7 @@ class ExactSteps {
   // program may change it in place. It is empty if no micro-batch has used the tensor, and all NaN
   // if a contribution to it was not finite. After a local step it is always empty.
   std::span<float> result(size_t tensor) const;
-  const StepTotals& totals() const;
+  const StepTotals& totals() const;  // after a local step, it waits for a device
   // For a device that is to read and write the engine's memory itself. From this call on its pages
   // stay in place until local steps begin, so they may be pinned. If the results have at least
   // 1 MiB, nothing else shares these pages. Call it inside a loop of steps.

@@ -94,7 +94,11 @@ class Run {
   // tables, which it would otherwise average, then stay distributed under "async". The exception is
   // "merge", under which each node trains one copy of all tables and replicas. Under the schemes of
   // a parameter server, each worker counts in proportion to its steps since the last average.
-  void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
+  void replica(const std::string& name, std::span<float> values, size_t statistics = 0) {
+    replica(name, AveragedValues{values, statistics});
+  }
+  // The same for a model that is kept elsewhere, such as on a GPU.
+  void replica(const std::string& name, const AveragedValues& memory);
   // Declares a model for exact steps (exact_steps.h), which its tables then take too. Such a
   // program has no replicas and no hooks.
   ExactSteps exact_steps(ExactModel model);

@@ -200,10 +200,7 @@ void declare_exact_steps(Self self,
       .former_identity = former_identity,
       .state_file = state_file};
   for (const auto& [name, size, is_mean] : tensors) model.tensors.push_back({name, size, is_mean});
-  if (!averaged.is_none()) {
-    model.averaged =
-        self.averaged_values(averaged[0], nb::cast<size_t>(averaged[1]), averaged[2], averaged[3]);
-  }
+  if (!averaged.is_none()) model.averaged = self.averaged_values(averaged);
   self.declare_exact_steps(std::move(model), std::move(save), std::move(load), checks);
 }
 
@@ -250,9 +247,10 @@ void bind_device_link(nb::module_& m, nb::class_<PythonWorker>& worker) {
   using Link = const SharedDeviceLink&;
   nb::class_<SharedSummary>(m, "MicroBatchSummary")
       .def("set", [](const SharedSummary& self, double weight, std::vector<double> values,
-                     nb::handle largest) {
+                     nb::handle largest, double seconds) {
         self.summary->set({weight, std::move(values),
-                           std::vector(std::from_range, PythonArray<const float>(largest).all())});
+                           std::vector(std::from_range, PythonArray<const float>(largest).all()),
+                           seconds});
       });
   nb::class_<SharedDeviceLink>(m, "DeviceLink")
       .def(

@@ -138,19 +138,22 @@ void PythonWorker::once(nb::handle function) {
   call_for_effect([&](Run& run) { run.once(action); });
 }
 
-void PythonWorker::replica(const std::string& name, nb::handle array, size_t statistics) {
-  const std::span<float> values = replicas_.emplace_back(array).all();
-  call_for_effect([&](Run& run) { run.replica(name, values, statistics); });
+void PythonWorker::replica(const std::string& name, nb::handle averaged) {
+  const AveragedValues memory = averaged_values(averaged);
+  call_for_effect([&](Run& run) { run.replica(name, memory); });
 }
 
-AveragedValues PythonWorker::averaged_values(nb::handle array, size_t statistics,
-                                             nb::object copy_from_model, nb::object copy_to_model) {
-  const auto callback_of = [this](nb::object object) -> std::function<void()> {
+AveragedValues PythonWorker::averaged_values(nb::handle averaged) {
+  const auto copy_of = [&](const char* name) -> AveragedValues::Copy {
+    nb::object object = averaged.attr(name);
     if (object.is_none()) return {};
-    return [this, function = keep(std::move(object))] { call_back([&] { function(); }); };
+    return [this, function = keep(std::move(object))](size_t first, size_t count) {
+      call_back([&] { function(first, count); });
+    };
   };
-  return {replicas_.emplace_back(array).all(), statistics, callback_of(std::move(copy_from_model)),
-          callback_of(std::move(copy_to_model))};
+  return {replicas_.emplace_back(averaged.attr("values")).all(),
+          nb::cast<size_t>(averaged.attr("statistics")), copy_of("copy_from_model"),
+          copy_of("copy_to_model"), copy_of("add_to_model")};
 }
 
 // The engine's threads do not have the GIL, so they must never drop the last reference.

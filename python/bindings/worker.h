@@ -139,12 +139,9 @@ class PythonWorker {
   void compare_state(nb::object fingerprints);
   // `function` returns an error message if it has found the disk full, or else an empty string.
   void once(nb::handle function);
-  // As Run::replica(). The array's memory is held until close().
-  void replica(const std::string& name, nb::handle array, size_t statistics);
-  // Builds ExactModel::averaged. The functions, which may be None, copy between the array and a
-  // model that is kept elsewhere, such as on a GPU.
-  AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
-                                 nb::object copy_to_model);
+  // Both take an AveragedValues of Python, whose array is held until close().
+  void replica(const std::string& name, nb::handle averaged);
+  AveragedValues averaged_values(nb::handle averaged);
   // As Run::exact_steps(). `save` returns a sequence of buffers. `checks` has the model's other
   // functions by name, and may lack any.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load,

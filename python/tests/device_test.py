@@ -93,8 +93,10 @@ def test_a_micro_batch_is_added_in_few_launches():
 
 @pytest.mark.parametrize("framework", ["trainer", "lightning", "accelerate"])
 def test_an_adapter_adds_no_wait_and_no_pageable_upload_between_micro_batches(framework):
-    [[alone, exact, local]] = results_of("waits_under", framework, env={"FAKE_CUDA_DEVICES": "1"})
+    [[alone, exact, local, drains]] = results_of("waits_under", framework,
+                                                 env={"FAKE_CUDA_DEVICES": "1"})
     assert np.all(np.array([exact, local]) <= alone)
+    assert drains == 0 or framework == "lightning"  # whose metrics are saved before every step
 
 
 def test_the_error_of_a_device_has_one_traceback():
@@ -251,6 +253,18 @@ def test_in_mixed_precision_each_node_has_its_own_gpu_and_the_bits_of_a_solo_run
 @pytest.mark.parametrize("scheme", ["ssp(3)", "gossip"])
 def test_the_dense_part_of_a_model_with_embeddings_is_averaged(scheme):
     results = results_of("embeddings", scheme, nodes=2)
+    assert_one_on_each_device(results, results[0])
+    assert results[0]["error"] < 0.1
+
+
+def test_three_rounds_of_diloco_copy_a_fifth_of_what_a_copy_in_every_step_would():
+    for node in results_of("averaged", "diloco(30)", "float32", nodes=2):
+        assert 2 <= node["copies"] <= 2 * 90 / 5 and node["staged"] < 0.5  # in models
+
+
+@pytest.mark.parametrize("scheme", ["diloco(4)", "local(4)", "gossip", "groups", "backup_workers"])
+def test_parameters_in_bfloat16_are_averaged(scheme):
+    results = results_of("averaged", scheme, "bfloat16", nodes=2)
     assert_one_on_each_device(results, results[0])
     assert results[0]["error"] < 0.1
 

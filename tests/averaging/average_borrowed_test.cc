@@ -2,6 +2,8 @@
 // engine leaves the arrays alone while a program computes.
 #include <gtest/gtest.h>
 
+#include <deque>
+
 #include "tests/averaging/average_troubles.h"
 
 namespace hemiola::averaging {
@@ -38,6 +40,7 @@ Trial borrowed_trial(const char* rule, uint64_t seed) {
   trial.floats = up_to(30);
   trial.has_tiny_chunks = random.chance(0.5);
   trial.passes = 3;
+  trial.keeps_model_elsewhere = seed % 2 == 0;
   if (trial.options.rule.kind == AverageRule::Kind::diloco) {
     trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(10); };
     trial.steps = 19;
@@ -141,6 +144,87 @@ TEST(AverageBorrowedSteps, A_step_without_an_exchange_does_not_access_the_borrow
   }
 }
 
+// A round's chunks take several steps to arrive.
+Trial trial_on_devices(const char* rule, uint64_t seed) {
+  Trial trial;
+  trial.seed = seed;
+  trial.options.rule = parse_average(rule);
+  trial.nodes = 3;
+  trial.borrowed_arrays = 1;
+  trial.keeps_model_elsewhere = true;
+  trial.floats = 40;
+  trial.options.chunking = {.values = 4, .window = 1};
+  trial.network.latency = milliseconds(5);
+  trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(10); };
+  trial.steps = 3 * 30 + 15;
+  trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) {
+    for (float& v : x) v += static_cast<float>(w.value);
+  };
+  return trial;
+}
+
+TEST(AverageBorrowedSteps, A_model_that_is_kept_elsewhere_moves_once_in_each_direction_per_round) {
+  const uint64_t once_per_round = 3 * 3 * 40;  // rounds, workers, values
+  const Result local = run(trial_on_devices("local(30)", 1));
+  EXPECT_EQ(local.values_from_model, once_per_round);
+  EXPECT_EQ(local.values_to_model, once_per_round);
+  const Result diloco = run(trial_on_devices("diloco(30)", 1));
+  EXPECT_EQ(diloco.values_from_model, once_per_round);
+  EXPECT_EQ(diloco.values_added, once_per_round);
+  EXPECT_EQ(diloco.values_to_model, 0u);
+}
+
+TEST(AverageBorrowedSteps, Gossip_reaches_a_model_that_is_kept_elsewhere_as_updates) {
+  Trial trial = trial_on_devices("gossip(4)", 1);
+  trial.network.latency = microseconds(200);
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
+    if (step == 0) std::ranges::fill(x, 3.0f * static_cast<float>(w.value));
+    EXPECT_TRUE(step < 100 || std::abs(x.back() - 3) < 1e-3) << x.back();
+  };
+  const Result result = run(trial);
+  EXPECT_GT(result.values_added, 5 * result.values_to_model);
+}
+
+TEST(AverageBorrowedSteps, Updates_train_a_model_that_is_kept_elsewhere_like_one_in_the_rows) {
+  for (const char* codec : {"none", "quantise(4)"}) {
+    Trial trial = trial_on_devices("diloco(30)", 1);
+    trial.machines = {0, 0, 1};
+    trial.options.codec = codec;
+    trial.options.equal_weights = true;
+    trial.start_spread = {};
+    trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
+      for (size_t i = 0; i < x.size() && step % 30 == 15; ++i) x[i] += mix(w.value, step, i) % 10;
+    };
+    const Result elsewhere = run(trial);
+    trial.keeps_model_elsewhere = false;
+    const std::vector<float> expected = run(trial).means.at(0);
+    for (size_t i = 0; i < expected.size(); ++i)
+      EXPECT_NEAR(elsewhere.means.at(0)[i], expected[i], 1e-4) << codec;
+  }
+}
+
+// Worker 2 stalls now and then, so that rounds go ahead without it.
+TEST(AverageBorrowedSteps, No_update_is_overwritten_before_a_slow_device_has_read_it) {
+  const auto failures = [](AverageSabotage sabotage) {
+    uint32_t count = 0;
+    for (uint64_t seed = 1; seed <= 30; ++seed) {
+      Trial trial = trial_on_devices("diloco(8)", seed);
+      trial.options.sabotage = sabotage;
+      trial.step_duration = [seed](WorkerId w, uint32_t step) {
+        return milliseconds(w.value == 2 && mix(seed, step) % 6 == 0 ? 200 : 10);
+      };
+      try {
+        EXPECT_TRUE(run(trial).outcome.finished) << seed;
+      } catch (const std::logic_error&) {
+        ++count;
+      }
+    }
+    return count;
+  };
+  EXPECT_EQ(failures(AverageSabotage::none), 0u);
+  EXPECT_GT(failures(AverageSabotage::writes_updates_early), 10u);
+}
+
 // The worker waits for a node that has failed, and then continues alone.
 TEST(AverageBorrowedSteps, A_step_that_a_membership_change_interrupts_counts_once) {
   for (const char* rule : {"groups", "consensus", "allreduce"}) {
@@ -171,6 +255,41 @@ TEST(AverageBorrowedSteps, A_step_that_a_membership_change_interrupts_counts_onc
     ASSERT_TRUE(post(after, after_change));
     EXPECT_EQ(second[1], 5) << rule;
   }
+}
+
+// The second of two workers has not yet fetched its update when the membership changes.
+TEST(AverageBorrowedSteps, An_update_that_a_membership_change_holds_back_still_counts) {
+  std::vector<float> models = {0, 0}, rows = {0, 0};
+  const std::span<float> all(rows);
+  ReplicaSet set({BorrowedMemory{{all.first(1)}, {}, true}, {{all.last(1)}, {}, true}},
+                 Place{NodeId{0}, 1, 2}, {.rule = parse_average("gossip")});
+  std::optional<AverageStateMachine> machine(set);
+  const auto post = [&](uint32_t worker, AverageCall& call) {
+    call.worker = WorkerId{worker};
+    for (std::deque events = {Event{CallPosted{&call}}}; !events.empty(); events.pop_front()) {
+      Outbox out;
+      machine->on(events.front(), Instant{}, out);
+      for (const Outbox::Send& send : out.sends)
+        events.push_back(MessageArrived{{.from = NodeId{0}, .kind = send.kind, .body = send.body}});
+    }
+  };
+  const auto take_mean = [&] {
+    rows = models;
+    std::array<MeanCall, 2> calls;
+    for (const uint32_t worker : {0, 1}) post(worker, calls[worker]);
+  };
+  take_mean();
+  LendCall lend(true);
+  post(1, lend);
+  rows[0] = 8;
+  StepCall step;
+  post(0, step);
+  ASSERT_EQ(rows[1], 4);
+  models[0] = 8;
+  machine->prepare_handover();
+  machine.emplace(set, true);
+  take_mean();
+  EXPECT_EQ(rows, std::vector<float>({4, 4}));
 }
 
 }  // namespace

@@ -82,6 +82,7 @@ TEST(AverageDiloco, All_nodes_agree_on_the_shared_model_despite_uneven_work_and_
     trial.passes = up_to(3);
     trial.has_tiny_chunks = random.chance(0.5);
     trial.borrowed_arrays = up_to(3) - 1;
+    trial.keeps_model_elsewhere = trial.borrowed_arrays > 0 && seed % 3 > 0;
     trial.network.jitter = milliseconds(up_to(3) - 1);
     trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 25); };
     trial.step_duration = [seed](WorkerId w, uint32_t step) {

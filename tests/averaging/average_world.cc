@@ -6,7 +6,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "hemiola/average/replicas/calls.h"
+#include "hemiola/average/replicas/model_link.h"
 #include "tests/support/largest_error.h"
 
 namespace hemiola::averaging {
@@ -112,8 +112,17 @@ class Program {
         trial_(job.trial),
         worker_(port.worker()),
         node_(node),
-        model_(is_borrowed() ? std::span(job.memory[worker_.value])
-                             : std::span(job.sets[node]->of(worker_).rows(), trial_.floats)) {}
+        rows_(is_borrowed() ? std::span(job.memory[worker_.value])
+                            : std::span(job.sets[node]->of(worker_).rows(), trial_.floats)),
+        elsewhere_(trial_.keeps_model_elsewhere ? rows_.size() : 0),
+        model_(trial_.keeps_model_elsewhere ? std::span(elsewhere_) : rows_) {
+    if (!trial_.keeps_model_elsewhere) return;
+    ModelLink::Copies copies{[this] { copy_from_model(trial_.floats); },
+                             [this] { copy_to_model(trial_.floats); }};
+    if (trial_.borrowed_arrays == 1)
+      copies.add_to_model = std::bind_front(&Program::add_to_model, this);
+    link_ = ModelLink(std::move(copies));
+  }
 
   void run() {
     if (is_borrowed()) {
@@ -127,7 +136,8 @@ class Program {
     const uint32_t steps = trial_.steps_of ? trial_.steps_of(worker_) : trial_.steps;
     for (uint32_t pass = 0; pass < trial_.passes; ++pass) {
       for (uint32_t s = 0; s < steps; ++s) take_step(pass * steps + s);
-      call(idle_);
+      is_counted_ = false;
+      link_.idle(post_);
       if (!trial_.takes_mean_after_each_pass && pass + 1 < trial_.passes) continue;
       take_mean();
       job_.result.distances[pass] += mean_.distance2 / trial_.workers();
@@ -145,19 +155,48 @@ class Program {
     port_.call(c);
   }
 
-  // Runs `wait`, during which the engine must not touch a borrowed model. Filling the model with
-  // NaN reveals a read but hides an addition, so `with_nan` is not always set.
+  // Runs `wait`, during which the engine must not touch borrowed rows. Filling them with NaN
+  // reveals a read but hides an addition, so `with_nan` is not always set.
   template <class F>
   void guarded(bool with_nan, F&& wait) {
-    if (!is_borrowed()) return wait();
-    const std::vector<float> model(model_.begin(), model_.end());
-    if (with_nan) std::ranges::fill(model_, NAN);
-    const std::vector<float> before(model_.begin(), model_.end());
+    if (!is_borrowed() || link_.is_lent()) return wait();
+    const std::vector<float> rows(rows_.begin(), rows_.end());
+    if (with_nan) std::ranges::fill(rows_, NAN);
+    const std::vector<float> before(rows_.begin(), rows_.end());
     wait();
-    if (std::memcmp(before.data(), model_.data(), model_.size_bytes()) != 0) {
-      throw std::logic_error("the engine wrote to the memory of a program that was computing");
+    if (std::memcmp(before.data(), rows_.data(), rows_.size_bytes()) != 0) {
+      throw std::logic_error("the engine wrote to memory that the program was using");
     }
-    std::ranges::copy(model, model_.begin());
+    std::ranges::copy(rows, rows_.begin());
+  }
+
+  void take_time_of_copy(bool with_nan) {
+    const auto time = microseconds(static_cast<int64_t>(mix(trial_.seed, ++copies_) % 500));
+    if (link_.is_lent()) throw std::logic_error("a copy while the rows are lent");
+    guarded(with_nan, [&] { port_.spend(time); });
+  }
+
+  // The device is as slow as it may be: it has read the updates only now.
+  void copy_from_model(size_t count) {
+    for (const auto& [first, update] : std::exchange(unread_updates_, {})) {
+      if (!std::ranges::equal(update, rows_.subspan(first, update.size())))
+        throw std::logic_error("the engine overwrote an update that the device had not read");
+    }
+    take_time_of_copy(true);
+    std::ranges::copy(model_.first(count), rows_.begin());
+    job_.result.values_from_model += is_counted_ ? count : 0;
+  }
+
+  void copy_to_model(size_t count) {
+    take_time_of_copy(false);
+    std::ranges::copy(rows_.first(count), model_.begin());
+    job_.result.values_to_model += is_counted_ ? count : 0;
+  }
+
+  void add_to_model(size_t first, size_t count) {
+    unread_updates_.emplace_back(first, std::ranges::to<std::vector>(rows_.subspan(first, count)));
+    for (size_t i = first; i < first + count; ++i) model_[i] += rows_[i];
+    job_.result.values_added += is_counted_ ? count : 0;
   }
 
   void take_step(uint32_t step) {
@@ -165,20 +204,22 @@ class Program {
       port_.spend(trial_.step_duration ? trial_.step_duration(worker_, step) : milliseconds(1));
     });
     if (trial_.apply_step) trial_.apply_step(worker_, step, model_);
-    if (trial_.examples_of) step_.examples = trial_.examples_of(worker_);
-    if (trial_.is_hidden_in_call && trial_.is_hidden_in_call(worker_, step)) {
-      guarded(true, [&] { call(step_); });
-    } else {
-      call(step_);
-    }
-    job_.result.delays[worker_.value].add(step_.delay);
+    is_counted_ = true;
+    const auto end_step = [&] {
+      const uint64_t examples = trial_.examples_of ? trial_.examples_of(worker_) : 1;
+      job_.result.delays[worker_.value].add(link_.step(post_, examples));
+    };
+    const bool is_hidden = trial_.is_hidden_in_call && trial_.is_hidden_in_call(worker_, step);
+    is_hidden ? guarded(true, end_step) : end_step();
     job_.result.step_ends[worker_.value].push_back(port_.now());
   }
 
   // A mean of borrowed replicas is followed by a barrier.
   void take_mean() {
+    if (trial_.keeps_model_elsewhere) copy_from_model(rows_.size());
     call(mean_);
     if (!is_borrowed()) return;
+    if (trial_.keeps_model_elsewhere) copy_to_model(rows_.size());
     auto& means = job_.result.after_means[worker_.value];
     means.emplace_back(model_.begin(), model_.end());
     if (++job_.barrier_arrivals == trial_.workers()) job_.find_strategies();
@@ -208,9 +249,14 @@ class Program {
   const Trial& trial_;
   const WorkerId worker_;
   const uint32_t node_;
-  const std::span<float> model_;
-  StepCall step_;
-  IdleCall idle_;
+  const std::span<float> rows_;
+  std::vector<float> elsewhere_;
+  const std::span<float> model_;  // one of these two
+  const ModelLink::Port post_ = [this](AverageCall& c) { call(c); };
+  ModelLink link_;
+  std::vector<std::pair<size_t, std::vector<float>>> unread_updates_;  // with their positions
+  uint64_t copies_ = 0;
+  bool is_counted_ = false;  // copies are counted in steps
   MeanCall mean_;
 };
 
@@ -242,7 +288,8 @@ std::unique_ptr<ReplicaSet> make_replicas(Job& job, const Place& place) {
     for (uint32_t w = 0; w < trial.workers_per_node; ++w) {
       const std::span<float> all = job.memory.emplace_back(trial.floats + trial.statistics);
       memory.push_back({cut_into(trial.borrowed_arrays, all.first(trial.floats)),
-                        cut_into(trial.borrowed_arrays, all.subspan(trial.floats))});
+                        cut_into(trial.borrowed_arrays, all.subspan(trial.floats)),
+                        trial.keeps_model_elsewhere && trial.borrowed_arrays == 1});
     }
     return std::make_unique<ReplicaSet>(std::move(memory), place, options_of(trial));
   }

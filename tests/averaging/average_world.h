@@ -55,6 +55,9 @@ struct Trial {
   // if the engine writes to them while their worker computes. In about half of the steps they are
   // filled with NaN while it computes, so that a read by the engine spoils the results.
   uint32_t borrowed_arrays = 0;
+  // The borrowed arrays are only a copy of the model (model_link.h). A single one is lent. run()
+  // throws if the engine breaks an invariant of that header.
+  bool keeps_model_elsewhere = false;
   // The number of BorrowedMemory::statistics. They follow the parameters in the spans that
   // `initialise` and `apply_step` get, and in Result::after_means.
   uint32_t statistics = 0;
@@ -111,6 +114,8 @@ struct Result {
   // Only if replicas are borrowed. By worker: its replica after each mean. The first mean is taken
   // before any step.
   std::vector<std::vector<std::vector<float>>> after_means;
+  // Of a model that is kept elsewhere: the values that all workers have moved in their steps.
+  uint64_t values_from_model = 0, values_to_model = 0, values_added = 0;
   std::vector<Checkpoint> checkpoints;  // by node; not filled in if replicas are borrowed
   // By node, if the run has stopped at its deadline and the replicas are not borrowed.
   std::vector<std::shared_ptr<ReplicaSet>> handed_over;

@@ -82,5 +82,26 @@ TEST(RunningAhead, A_stalled_program_holds_up_no_micro_batch_that_it_has_launche
   EXPECT_GT(seconds_of_step(1, {.stall = 5}, Sabotage::reports_only_in_calls), 5);
 }
 
+// The program does not wait for the micro-batch that ends a local step, but its time counts.
+TEST(RunningAhead, Shares_of_local_steps_follow_the_speeds_of_the_devices) {
+  std::optional<FaultyJob> job;
+  const auto adapt = [&](NodeId node, Training& own) {
+    own.device = {.now = [&] { return job->now(); },
+                  .micro_batch_seconds = slower_by(node.value == 1 ? 3 : 1).device_seconds};
+  };
+  job.emplace(1, Sabotage::none, false,
+              Training{.epochs = 1, .steps_per_epoch = 200, .micro_batches = 4, .scheme = "diloco"},
+              Hardware{.machines = {0, 1, 2, 3, 4, 5},
+                       .first_nodes = 2,
+                       .has_crashes = false,
+                       .adapt = adapt,
+                       .is_steady = true});
+  Tally tally;
+  ASSERT_EQ(job->run({}, tally), "");
+  const Observations &fast = job->processes().front().seen, &slow = job->processes().back().seen;
+  EXPECT_NEAR(double{1} * fast.trained_locally.size() / slow.trained_locally.size(), 3, 0.3);
+  EXPECT_EQ(fast.examples_in_records, 200 * 4 * kExamplesPerMicroBatch);
+}
+
 }  // namespace
 }  // namespace hemiola::test

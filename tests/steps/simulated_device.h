@@ -56,6 +56,7 @@ class SimulatedDevice : public DeviceSum {
                                                          : random_.uniform(0, 0.03);
     std::erase_if(ends_, [&](double end) { return end <= now; });
     ends_.push_back((ends_.empty() ? now : ends_.back()) + seconds);
+    seconds_of_current_ = seconds;
     return ends_.size();
   }
   std::vector<float> result(size_t t, const StepTotals& totals) {
@@ -71,7 +72,7 @@ class SimulatedDevice : public DeviceSum {
 
   std::shared_ptr<MicroBatchSummary> summarise() override {
     const auto summary = std::make_shared<Summary>(*this, ends_.back());
-    summary->numbers = {current_->weight, current_->values};
+    summary->numbers = {current_->weight, current_->values, {}, seconds_of_current_};
     for (const std::span<const float> values : current_->tensors) {
       float& largest = summary->numbers.largest.emplace_back(values.empty() ? -1 : 0);
       for (const float v : values) largest = std::isnan(v) ? v : std::max(largest, std::abs(v));
@@ -194,6 +195,7 @@ class SimulatedDevice : public DeviceSum {
   std::vector<Tensor> tensors_;
   uint64_t step_ = 0;
   bool takes_results_ = false;
+  double seconds_of_current_ = 0;
   const Contribution* current_ = nullptr;
   std::vector<double> ends_;  // of the micro-batches in flight
   Units units_;

@@ -278,8 +278,8 @@ TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
   for (const uint64_t seed : all_seeds) {
     const std::string replay_hint = replay(seed);
     const Training training = local_training(seed);
-    const std::string wrong =
-        FaultyJob(seed, Sabotage::none, all_seeds.size() == 1, training).run({}, tally);
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, training);
+    const std::string wrong = job.with_devices().run({}, tally);
     EXPECT_EQ(wrong, "") << training.scheme << ", " << replay_hint;
     if (!wrong.empty() && ++failures == 10) return;
   }

@@ -13,11 +13,16 @@ namespace hemiola {
 
 class StateFields;
 
-enum class AverageOp : uint8_t { step, idle, mean, checkpoint };
+enum class AverageOp : uint8_t { step, idle, mean, checkpoint, lend };
 
 struct AverageCall : Call {
   explicit AverageCall(AverageOp o) : Call(StateMachineId::average), op(o) {}
   AverageOp op;
+};
+
+// `count` values of a replica, from `first` on.
+struct ValueRange {
+  size_t first = 0, count = 0;
 };
 
 // The worker has finished a step. Completes when it may use its replica for the next step.
@@ -28,6 +33,19 @@ struct StepCall : AverageCall {
   uint32_t delay = 0;
   // Out: the worker may process this many examples before it has to make the next StepCall.
   uint64_t examples_until_next_call = 0;
+
+  // The rest is for a model that is kept elsewhere (model_link.h).
+  bool has_rows = true;             // in: the rows have the model's values
+  bool needs_rows = false;          // out: the step does not count, and must be repeated with them
+  bool has_changed_rows = false;    // out
+  std::vector<ValueRange> updates;  // out: what is in these rows must be added to the model
+};
+
+// Lets the scheme use the rows while the worker computes, or ends that. Completes at once.
+struct LendCall : AverageCall {
+  explicit LendCall(bool begins) : AverageCall(AverageOp::lend), lends(begins) {}
+  bool lends;
+  std::vector<ValueRange> updates;  // out: as in StepCall
 };
 
 // The worker has no work left in this pass over the data, so nobody should wait for it. Completes

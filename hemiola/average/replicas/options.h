@@ -26,6 +26,7 @@ enum class AverageSabotage : uint8_t {
   fastest_only,             // backup workers: each averages only with its fastest neighbour
   answers_twice,            // gossip: an answer that arrives twice is added twice
   overwrites_late_members,  // groups: the mean also overwrites members that were not ready
+  writes_updates_early,     // diloco: over the last round's, which a device may still read
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began
 };
 

@@ -103,6 +103,22 @@ void Replica::update_rows() {
   });
 }
 
+void Replica::collect_range(size_t first, size_t count) {
+  const float* const row = &borrowed_.parameters[0][first];
+  float *const base = base_.data() + first, *const value = &values_[first];
+  for (size_t i = 0; i < count; ++i) value[i] += row[i] - std::exchange(base[i], row[i]);
+}
+
+void Replica::write_update(bool adds) {
+  float *const row = borrowed_.parameters[0].data(), *const base = base_.data();
+  for (size_t i = 0; i < values_.size(); ++i)
+    row[i] = (adds ? row[i] : 0) + (values_[i] - std::exchange(base[i], values_[i]));
+}
+
+void Replica::withdraw_update() {
+  if (base_.size() > 0) vec().subtract(base_.data(), borrowed_.parameters[0].data(), base_.size());
+}
+
 uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
 
 bool mixes_during_steps(const AverageOptions& options) {

@@ -3,7 +3,7 @@
 // the layouts are equal and no exchange changes the values during a step, they share their memory.
 //
 // *Borrowed* rows are arrays of the user's program, which may use them whenever it is not in a
-// call, even during a membership change.
+// call, even during a membership change, unless it has lent them (model_link.h).
 //
 // Thread safety: the rows belong to the worker and everything else to the event loop.
 // collect_changes() and update_rows() are called while the worker is blocked in a call.
@@ -80,6 +80,8 @@ struct BorrowedMemory {
   // Untrained values, such as batch normalisation's variance. They are averaged only in the exact
   // mean, because compression or momentum could, for example, make a variance negative.
   std::vector<std::span<float>> statistics;
+  // The only array of parameters is a copy of the model, which the program does not use in a step.
+  bool can_be_lent = false;
 };
 
 class Replica {
@@ -93,6 +95,7 @@ class Replica {
   float* rows() const { return rows_.data(); }  // REQUIRES: it is not borrowed
   std::span<float> values() { return values_; }
   std::span<const std::span<float>> statistics() const { return borrowed_.statistics; }
+  bool can_be_lent() const { return borrowed_.can_be_lent; }
 
   // Copies the rows into values(), which discards what exchanges have added to the values.
   void start_from_rows();
@@ -105,6 +108,13 @@ class Replica {
   void collect_changes(float times = 1);
   // Sets the worker's model to values().
   void update_rows();
+
+  // For floating rows that are lent. The first is collect_changes() for a range, after which the
+  // worker keeps its model as it is.
+  void collect_range(size_t first, size_t count);
+  // Moves what the worker's model lacks of values() into the rows, or else adds it to them.
+  void write_update(bool adds);
+  void withdraw_update();  // the worker will not get it
 
  private:
   // `contiguous` points to the rows if they have the layout of the values. Otherwise it is nullptr.

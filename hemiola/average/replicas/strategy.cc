@@ -1,6 +1,7 @@
 #include "hemiola/average/replicas/strategy.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "hemiola/average/groups/groups.h"
@@ -10,6 +11,7 @@
 #include "hemiola/average/schemes/mean_rounds.h"
 #include "hemiola/average/schemes/merging.h"
 #include "hemiola/average/schemes/neighbour_rounds.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/kernels/vec.h"
 
@@ -22,13 +24,55 @@ ReplicaGroup::ReplicaGroup(ReplicaSet& replicas) : replicas_(replicas) {
   states_.resize(local_.size());
 }
 
-void ReplicaGroup::release(WorkerId worker, Outbox& out) {
+std::span<float> ReplicaGroup::values(WorkerId worker) {
+  for (uint32_t chunk = 0; chunk < state(worker).is_uncollected.size(); ++chunk)
+    values(worker, chunk);
+  return replica(worker).values();
+}
+
+std::span<float> ReplicaGroup::values(WorkerId worker, uint32_t chunk) {
+  const std::span<float> part = chunking().chunk_of(replica(worker).values(), chunk);
+  std::vector<bool>& is_uncollected = state(worker).is_uncollected;
+  if (!is_uncollected.empty() && is_uncollected[chunk]) {
+    is_uncollected[chunk] = false;
+    replica(worker).collect_range(chunk * chunking().values, part.size());
+    require_finite(part);
+  }
+  return part;
+}
+
+void ReplicaGroup::offer_changes(WorkerId worker) {
+  State& s = state(worker);
+  if (!s.is_lent) return;
+  values(worker);  // the update overwrites the rows
+  replica(worker).write_update(!s.updates.empty());
+  s.updates.assign_range(std::views::iota(0u, chunks()));
+  s.offered_changes = s.changes;
+}
+
+void ReplicaGroup::release(WorkerId worker, Outbox& out, bool has_changed_values) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
-  if (s.is_collected) replicas_.of(worker).update_rows();
-  s.changes = 0;
+  const bool updates_rows = s.is_collected && s.is_uncollected.empty();
+  if (updates_rows) replicas_.of(worker).update_rows();
+  call.has_changed_rows = updates_rows && has_changed_values;
+  call.updates = take_updates(worker);
+  s.changes = s.offered_changes = 0;
   out.complete(call);
+}
+
+std::vector<ValueRange> ReplicaGroup::take_updates(WorkerId worker) {
+  std::vector<uint32_t> chunks = std::exchange(state(worker).updates, {});
+  std::ranges::sort(chunks);
+  std::vector<ValueRange> ranges;
+  for (const uint32_t chunk : chunks) {
+    const size_t first = chunk * chunking().values;
+    if (ranges.empty() || ranges.back().first + ranges.back().count != first)
+      ranges.push_back({first, 0});
+    ranges.back().count += std::min(chunking().values, values() - first);
+  }
+  return ranges;
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {

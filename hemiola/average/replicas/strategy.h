@@ -52,10 +52,8 @@ class ReplicaGroup {
   }
 
   // The following functions require a worker of this node.
-  std::span<float> values(WorkerId worker) { return replicas_.of(worker).values(); }
-  std::span<float> values(WorkerId worker, uint32_t chunk) {
-    return chunking().chunk_of(values(worker), chunk);
-  }
+  std::span<float> values(WorkerId worker);
+  std::span<float> values(WorkerId worker, uint32_t chunk);
   Replica& replica(WorkerId worker) { return replicas_.of(worker); }
   // Whether the worker is blocked between stepped() and release().
   bool waits(WorkerId worker) const { return state(worker).step != nullptr; }
@@ -77,7 +75,15 @@ class ReplicaGroup {
   // Lets the worker start its next step from its values. If the step's changes were not collected
   // (Strategy::needs_values()), the worker continues with its rows as they are.
   // REQUIRES: waits(worker).
-  void release(WorkerId worker, Outbox& out);
+  void release(WorkerId worker, Outbox& out, bool has_changed_values = true);
+
+  // Whether the worker is blocked, and its values include everything that it has trained.
+  bool has_all_changes(WorkerId worker) const { return state(worker).has_all_changes(); }
+  bool is_lent(WorkerId worker) const { return state(worker).is_lent; }  // see model_link.h
+  // The values of that chunk, which are not floating, are now an update of the worker's model.
+  void offer_update(WorkerId worker, uint32_t chunk) { state(worker).updates.push_back(chunk); }
+  // If the rows are lent, makes an update of all that exchanges have changed in floating values.
+  void offer_changes(WorkerId worker);
 
  private:
   friend class AverageStateMachine;
@@ -92,10 +98,16 @@ class ReplicaGroup {
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;
     bool is_wait_logged = false;  // of the one that began at `since`
+    bool is_lent = false;
+    std::vector<uint32_t> updates;  // chunks
+    uint32_t offered_changes = 0;   // those of `changes` that are in an update
+    // By chunk: the rows have changes that values() will collect. Empty unless that is deferred.
+    std::vector<bool> is_uncollected;
 
     // Whether the values include everything that the worker has trained.
     bool has_all_changes() const { return idle || (step && is_collected); }
   };
+  std::vector<ValueRange> take_updates(WorkerId worker);
   State& state(WorkerId worker) { return states_[worker.value - local_[0].value]; }
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
 
@@ -112,8 +124,13 @@ class Strategy {
   // Whether stepped() will use the worker's values. If not, the step's changes stay in the rows,
   // unless an exchange has changed the values or a DelayRule weights the steps.
   virtual bool needs_values(WorkerId) const { return true; }
+  // Whether stepped() always releases the worker at once, and offer_changes() follows each
+  // exchange. Rows that can be lent are then collected while the worker computes.
+  virtual bool works_in_background() const { return false; }
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
   virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
+  // ReplicaGroup::is_lent() has changed. If it is false, the worker is about to overwrite its rows.
+  virtual void rows_changed_hands(WorkerId) {}
   // All workers of the job are idle; the next pass begins.
   virtual void all_idle() {}
   // Borrowed replicas have been replaced by their mean, while nothing was in flight.

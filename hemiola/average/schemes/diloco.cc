@@ -83,6 +83,11 @@ void Diloco::stepped(WorkerId worker, Instant now, Outbox& out) {
 
 void Diloco::became_idle(WorkerId, Instant now, Outbox& out) { advance(now, out); }
 
+void Diloco::rows_changed_hands(WorkerId worker) {
+  replica_group_.is_lent(worker) ? offer_updates(member(worker))
+                                 : encode_unsent_parts(member(worker));
+}
+
 // The program may have changed its weights on purpose, for example to those of an earlier epoch. If
 // that counted as a change in the next round, the momentum would amplify it.
 void Diloco::continue_from_mean() {
@@ -93,7 +98,7 @@ void Diloco::continue_from_mean() {
 void Diloco::advance(Instant now, Outbox& out) {
   if (!last_opened_) last_opened_ = now;
   for (Member& m : members_) {
-    if (is_blocked(m)) apply_means(m);
+    replica_group_.has_all_changes(m.id) ? apply_means(m) : offer_updates(m);
   }
   const auto waits_for_round = [&](const Member& m) {
     return replica_group_.waits(m.id) && is_due(m);
@@ -102,11 +107,13 @@ void Diloco::advance(Instant now, Outbox& out) {
     open_round(now, out);
   }
   for (Member& m : members_) {
-    if (is_open_ && !m.has_contributed && is_blocked(m)) {
+    m.has_filled_rows = m.has_filled_rows || replica_group_.has_all_changes(m.id);
+    if (is_open_ && !m.has_contributed && replica_group_.has_all_changes(m.id)) {
       const auto examples = static_cast<double>(std::exchange(m.examples, 0));
       contribute(m, replica_group_.options().equal_weights ? examples > 0 : examples, out);
     }
-    if (replica_group_.waits(m.id) && !is_due(m)) replica_group_.release(m.id, out);
+    if (replica_group_.waits(m.id) && !is_due(m))
+      replica_group_.release(m.id, out, std::exchange(m.has_changed_values, false));
   }
 }
 
@@ -122,7 +129,7 @@ void Diloco::open_round(Instant now, Outbox& out) {
   is_open_ = true;
   has_mean_.assign(chunks_, false);
   missing_means_ = chunks_;
-  for (Member& m : members_) m.has_contributed = false;
+  for (Member& m : members_) m.has_contributed = m.has_filled_rows = false;
   if (begun_rounds_ == round_) {
     ++begun_rounds_;
     announce_round(round_, out);
@@ -150,17 +157,8 @@ void Diloco::on_timer(uint64_t tag, Instant, Outbox& out) {
 void Diloco::contribute(Member& m, double weight, Outbox& out) {
   m.has_contributed = true;
   m.steps = 0;
-  m.parts.resize(chunks_);
-  for (uint32_t chunk = 0; chunk < chunks_; ++chunk) {
-    const std::span<const float> shared = chunk_of(shared_, chunk);
-    const auto change = std::span(scratch_).first(weight > 0 ? shared.size() : 0);
-    if (weight > 0) {
-      std::ranges::copy(chunk_of(replica_group_.values(m.id), chunk), change.begin());
-      vec().subtract(change.data(), shared.data(), change.size());
-    }
-    const ChunkHead head{kLaneOfRounds, round_, chunk, m.id.value, weight};
-    m.parts[chunk] = is_combined(self(), chunk) ? with_floats(head, change) : encode(head, change);
-  }
+  m.weight = weight;
+  m.parts.assign(chunks_, {});
   // The window is measured in compressed bytes. It is divided among the other machines, and then
   // among the owners on each.
   const size_t window_bytes = replica_group_.chunking().window * scratch_.size() * sizeof(float);
@@ -173,36 +171,70 @@ void Diloco::contribute(Member& m, double weight, Outbox& out) {
     m.next_part[owner.value] = static_cast<uint32_t>(machines_.owned_by(owner).first);
     for (size_t sent = 0; sent < window; ++sent) send_next_part(m, owner, out);
   }
+  if (!replica_group_.replica(m.id).can_be_lent()) encode_unsent_parts(m);
 }
 
 void Diloco::send_next_part(Member& m, NodeId owner, Outbox& out) {
   uint32_t& chunk = m.next_part[owner.value];
   if (chunk >= chunks_) return;
+  if (m.parts[chunk].empty()) m.parts[chunk] = encode_part(m, chunk);
   out.send(machines_.gatherer(self(), chunk), Kind::chunk_part, m.parts[chunk]);
   chunk += static_cast<uint32_t>(machines_.owned_by(owner).stride);
 }
 
+Bytes Diloco::encode_part(const Member& m, uint32_t chunk) {
+  const std::span<const float> shared = chunk_of(shared_, chunk);
+  const auto change = std::span(scratch_).first(m.weight > 0 ? shared.size() : 0);
+  if (m.weight > 0) {
+    std::ranges::copy(replica_group_.values(m.id, chunk), change.begin());
+    vec().subtract(change.data(), shared.data(), change.size());
+  }
+  const ChunkHead head{kLaneOfRounds, round_, chunk, m.id.value, m.weight};
+  return is_combined(self(), chunk) ? with_floats(head, change) : encode(head, change);
+}
+
+void Diloco::encode_unsent_parts(Member& m) {
+  if (!is_open_ || !m.has_contributed) return;
+  for (uint32_t chunk = 0; chunk < chunks_; ++chunk) {
+    if (!has_sent(m, chunk) && m.parts[chunk].empty()) m.parts[chunk] = encode_part(m, chunk);
+  }
+}
+
 void Diloco::apply_means(Member& m) {
   if (m.unapplied.empty() && !m.is_outdated) return;
-  const std::span<float> values = replica_group_.values(m.id);
   const bool drops_progress = replica_group_.options().sabotage == AverageSabotage::drops_progress;
-  if (m.is_outdated || drops_progress) {
-    std::ranges::copy(shared_, values.begin());
+  if (std::exchange(m.is_outdated, false) || drops_progress) {
+    std::ranges::copy(shared_, replica_group_.values(m.id).begin());
     m.examples = 0;
+    m.unapplied.clear();
   }
   for (const uint32_t chunk : std::exchange(m.unapplied, {})) {
-    const Bytes part = std::exchange(m.parts[chunk], {});
-    if (m.is_outdated || drops_progress) continue;
-    const std::span<float> own = chunk_of(values, chunk);
-    if (is_combined(self(), chunk)) {
-      vec().subtract(own.data(), change_in(part).data(), change_in(part).size());
-    } else if (head_of_chunk(part).weight > 0) {
-      add_decoded(part, -1, own);
-    }
-    vec().add(own.data(), outer_step(chunk).data(), own.size());
-    if (members_.size() == 1) means_[chunk] = {};
+    const std::span<float> own = replica_group_.values(m.id, chunk);
+    vec().add(own.data(), take_update(m, chunk).data(), own.size());
   }
-  m.is_outdated = false;
+  m.has_changed_values = true;
+}
+
+// Unless the rows have been filled in this round, a device may still read the last one's updates.
+void Diloco::offer_updates(Member& m) {
+  const bool is_early = replica_group_.options().sabotage == AverageSabotage::writes_updates_early;
+  if (!replica_group_.is_lent(m.id) || !(m.has_filled_rows || is_early)) return;
+  for (const uint32_t chunk : std::exchange(m.unapplied, {})) {
+    std::ranges::copy(take_update(m, chunk), replica_group_.values(m.id, chunk).begin());
+    replica_group_.offer_update(m.id, chunk);
+  }
+}
+
+std::span<const float> Diloco::take_update(Member& m, uint32_t chunk) {
+  const std::span<float> update = outer_step(chunk);
+  const Bytes part = std::exchange(m.parts[chunk], {});
+  if (is_combined(self(), chunk)) {
+    vec().subtract(update.data(), change_in(part).data(), change_in(part).size());
+  } else if (head_of_chunk(part).weight > 0) {
+    add_decoded(part, -1, update);
+  }
+  if (members_.size() == 1) means_[chunk] = {};
+  return update;
 }
 
 void Diloco::on_message(const Envelope& message, Instant now, Outbox& out) {
@@ -322,9 +354,9 @@ void Diloco::send_mean(uint32_t chunk, const Gathered& gathered, Outbox& out) {
 }
 
 void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out) {
-  const auto has_contributed = [](const Member& m) { return m.has_contributed; };
+  const auto has_sent_part = [&](const Member& m) { return has_sent(m, head.chunk); };
   if (!is_open_ || head.round != round_ || message.from != machines_.parent(self(), head.chunk) ||
-      has_mean_[head.chunk] || !std::ranges::all_of(members_, has_contributed)) {
+      has_mean_[head.chunk] || !std::ranges::all_of(members_, has_sent_part)) {
     refuse("an unexpected mean");
   }
   const std::span<float> momentum = chunk_of(momentum_, head.chunk);
@@ -348,7 +380,7 @@ void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out
   count_reason("the fastest worker had taken its steps");
 }
 
-std::span<const float> Diloco::outer_step(uint32_t chunk) {
+std::span<float> Diloco::outer_step(uint32_t chunk) {
   const auto rate = static_cast<float>(replica_group_.options().outer_rate);
   const auto momentum_factor = static_cast<float>(replica_group_.options().outer_momentum);
   const std::span<const float> momentum = chunk_of(momentum_, chunk);

@@ -17,6 +17,10 @@
 //
 // This keeps the steps made since it contributed, and gives error feedback without a buffer.
 //
+// If the model is kept elsewhere (replicas/model_link.h), nothing waits for any of this work. A
+// chunk of the rows is encoded when it is its turn to be sent, and then receives the right side of
+// that assignment as an update.
+//
 // The chunks are the pieces of replicas/machine_map.h. Where a machine has several nodes and
 // another machine owns the chunk, their changes are *combined*: they go uncompressed to the
 // delegate, which compresses their mean once. It then tells each worker in a Kind::chunk_taken how
@@ -49,6 +53,7 @@ class Diloco final : public Strategy {
   bool needs_values(WorkerId worker) const override;
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
+  void rows_changed_hands(WorkerId worker) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // The time that a round waits for slow workers is over. `tag` identifies the round.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
@@ -68,6 +73,10 @@ class Diloco final : public Strategy {
     uint64_t steps = 0;            // since its last contribution
     uint64_t examples = 0;         // that have gone into its current change
     bool has_contributed = false;  // to the open round
+    double weight = 0;             // of that contribution
+    // Its rows have been copied from its model since the latest round opened.
+    bool has_filled_rows = false;
+    bool has_changed_values = false;  // since it was last released
     // By chunk: the part that the worker last contributed, kept until it applies the mean. A
     // combined part is replaced by its chunk_taken.
     std::vector<Bytes> parts;
@@ -88,8 +97,8 @@ class Diloco final : public Strategy {
   std::span<float> chunk_of(std::span<float> vector, uint32_t chunk) const {
     return replica_group_.chunking().chunk_of(vector, chunk);
   }
-  bool is_blocked(const Member& m) const {
-    return replica_group_.waits(m.id) || replica_group_.is_idle(m.id);
+  bool has_sent(const Member& m, uint32_t chunk) const {
+    return m.has_contributed && chunk < m.next_part[machines_.owner(chunk).value];
   }
   bool is_due(const Member& m) const { return m.steps >= replica_group_.options().rule.every; }
 
@@ -101,7 +110,12 @@ class Diloco final : public Strategy {
   // A worker that misses the round has the weight 0: its parts are empty and its replica untouched.
   void contribute(Member& m, double weight, Outbox& out);
   void send_next_part(Member& m, NodeId owner, Outbox& out);
+  Bytes encode_part(const Member& m, uint32_t chunk);
+  void encode_unsent_parts(Member& m);
   void apply_means(Member& m);
+  void offer_updates(Member& m);
+  // Returns what the chunk's mean adds to the worker's replica, in scratch_.
+  std::span<const float> take_update(Member& m, uint32_t chunk);
 
   bool expects_part(const ChunkHead& head, const Envelope& message);
   size_t parts_to_gather(uint32_t chunk) const;
@@ -114,7 +128,7 @@ class Diloco final : public Strategy {
   Bytes encode(const ChunkHead& head, std::span<const float> values);
   void add_decoded(const Bytes& message, float factor, std::span<float> sum) const;
   // Returns the update of the shared model. REQUIRES: the momentum includes the chunk's mean.
-  std::span<const float> outer_step(uint32_t chunk);
+  std::span<float> outer_step(uint32_t chunk);
   void residual_state(StateFields& fields);
 
   const std::unique_ptr<const Codec> codec_;

@@ -124,6 +124,7 @@ void Gossip::advance(WorkerId worker, Outbox& out) {
   m.exchange.reset();
   ++m.mixes;
   replica_group_.count_change_by_others(worker);
+  replica_group_.offer_changes(worker);
   for (const PeerMessage& proposal : std::exchange(m.held_proposals, {}))
     on_proposal(proposal, out);
 }

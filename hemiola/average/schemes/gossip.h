@@ -33,6 +33,7 @@ class Gossip final : public Strategy {
 
   // True only for a step after which it proposes. It answers with the values last collected.
   bool needs_values(WorkerId worker) const override;
+  bool works_in_background() const override { return true; }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   // An idle worker proposes nothing more, but still answers.
   void became_idle(WorkerId, Instant, Outbox&) override {}

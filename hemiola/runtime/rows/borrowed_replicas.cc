@@ -31,10 +31,33 @@ bool hashes_are_equal(std::span<const double> sums, uint64_t workers) {
   return true;
 }
 
+// Only the exact mean concerns the statistics.
+ModelLink link_to(const Declarations& declared) {
+  const std::span<const DeclaredReplica> replicas = declared.replicas();
+  const auto for_all = [replicas](AveragedValues::Copy AveragedValues::* copy) {
+    return [replicas, copy] {
+      for (const auto& [memory, table] : replicas) {
+        if (memory.*copy) (memory.*copy)(0, memory.values.size() - memory.statistics);
+      }
+    };
+  };
+  const auto is_elsewhere = [](const DeclaredReplica& one) { return !!one.memory.copy_to_model; };
+  if (std::ranges::none_of(replicas, is_elsewhere)) return {};
+  ModelLink::Copies copies{for_all(&AveragedValues::copy_from_model),
+                           for_all(&AveragedValues::copy_to_model)};
+  if (declared.lends_replica()) copies.add_to_model = replicas[0].memory.add_to_model;
+  return ModelLink(std::move(copies));
+}
+
 }  // namespace
 
 void BorrowedReplicas::start(WorkerGeneration& generation) {
-  if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
+  if (!declared_.borrows_replicas()) return;
+  link_ = link_to(declared_);
+  if (declared_.exact_steps()) return;
+  if (generation.node.resumed) {
+    for (const DeclaredReplica& replica : declared_.replicas()) copy_to_model(replica.memory);
+  }
   has_model_ = !generation.node.borrowed_replicas->joined_running_job();
   hash_after_mean_ = hash();
 }
@@ -61,15 +84,12 @@ bool BorrowedReplicas::resume_exchanges(WorkerGeneration& generation) {
   return true;
 }
 
-Duration BorrowedReplicas::call_scheme(WorkerGeneration& generation, AverageCall& call) {
-  // A replica has callbacks only if it is the program's only replica.
-  const AveragedValues& memory = declared_.replicas()[0].memory;
-  if (memory.copy_from_model) memory.copy_from_model();
-  const Instant start = generation.port.now();
-  generation.port.call(call);
-  const Duration took = generation.port.now() - start;
-  if (memory.copy_to_model) memory.copy_to_model();
-  return took;
+ModelLink::Port BorrowedReplicas::port_of(WorkerGeneration& generation, Duration* waited) {
+  return [&generation, waited](AverageCall& call) {
+    const Instant start = generation.port.now();
+    generation.port.call(call);
+    if (waited) *waited = *waited + (generation.port.now() - start);
+  };
 }
 
 void BorrowedReplicas::step(WorkerGeneration& generation, uint64_t examples) {
@@ -81,22 +101,18 @@ void BorrowedReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   // rounds, because momentum would move the model in them.
   has_changed_ = has_changed_ || declared_.exact_steps() || differ_from_mean();
   if (!has_changed_) return;
-  StepCall call;
-  call.examples = examples;
-  averaging.waited = averaging.waited + call_scheme(generation, call);
-  averaging.delays.add(call.delay);
+  averaging.delays.add(link_.step(port_of(generation, &averaging.waited), examples));
 }
 
 void BorrowedReplicas::end_exchanges(WorkerGeneration& generation) {
   if (!are_in_use() || !generation.averaging.is_running) return;
-  IdleCall call;
-  generation.idle = generation.idle + call_scheme(generation, call);
+  link_.idle(port_of(generation, &generation.idle));
 }
 
 uint64_t BorrowedReplicas::hash() const {
   uint64_t hash = 0;
   for (const DeclaredReplica& replica : declared_.replicas()) {
-    if (replica.memory.copy_from_model) replica.memory.copy_from_model();
+    copy_from_model(replica.memory);
     hash = mix(hash, hash_bytes(std::as_bytes(replica.memory.values)));
   }
   return hash;
@@ -125,7 +141,10 @@ bool BorrowedReplicas::average(WorkerGeneration& generation) {
   call.has_model = has_model_;
   const bool any_has_changed = sums[1] > 0;
   if (!call.are_equal || any_has_changed || !averaging.is_running) {
-    averaging.waited = averaging.waited + call_scheme(generation, call);
+    port_of(generation, &averaging.waited)(call);
+    if (!call.are_equal) {
+      for (const DeclaredReplica& replica : declared_.replicas()) copy_to_model(replica.memory);
+    }
     averaging.is_running = true;
     has_model_ = true;
     averaging.rounds = std::move(call.reasons);

@@ -1,4 +1,5 @@
-// Lends the program's arrays to an averaging scheme, which touches them only during these calls.
+// Hands the program's arrays to an averaging scheme, which touches them only during these calls.
+// The exception is the array of a model that is kept elsewhere (average/replicas/model_link.h).
 //
 // A generation may begin while the program computes, so its scheme is suspended until the next
 // average(), which also gives the model to workers that have joined. For checkpoints and saved
@@ -7,7 +8,7 @@
 
 #include <cstdint>
 
-#include "hemiola/average/replicas/calls.h"
+#include "hemiola/average/replicas/model_link.h"
 #include "hemiola/runtime/position/variables.h"
 #include "hemiola/runtime/rows/row_access.h"
 
@@ -23,7 +24,10 @@ class BorrowedReplicas {
   bool are_in_use() const {
     return declared_.borrows_replicas() && (!declared_.exact_steps() || steps_are_local_);
   }
+  // REQUIRES: there has been no step since the last collective operation.
   bool differ_from_mean() const { return hash() != hash_after_mean_; }
+  bool is_lent() const { return link_.is_lent(); }
+  void take_back(WorkerGeneration& generation) { link_.take_back(port_of(generation)); }
   void switch_to_local_steps() { steps_are_local_ = true; }
   // REQUIRES: the arrays have the initial values or the checkpoint's, unless this process joins.
   void start(WorkerGeneration& generation);
@@ -45,12 +49,14 @@ class BorrowedReplicas {
   void prepare_saving(WorkerGeneration& generation);
 
  private:
-  Duration call_scheme(WorkerGeneration& generation, AverageCall& call);
-  uint64_t hash() const;
+  // The function adds the time of its calls to `waited`, if that is given.
+  static ModelLink::Port port_of(WorkerGeneration& generation, Duration* waited = nullptr);
+  uint64_t hash() const;  // it also brings the arrays up to date
   void copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const;
 
   const Declarations& declared_;
   RowAccess& access_;
+  ModelLink link_;
   uint8_t steps_are_local_ = false;
   bool has_model_ = true;  // false in a process that has joined, until its first average()
   uint64_t hash_after_mean_ = 0;

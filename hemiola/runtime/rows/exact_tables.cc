@@ -10,7 +10,7 @@ namespace hemiola::runtime {
 namespace {
 
 PartitionView copy_of_weights(const AveragedValues& weights, const TableSpec& spec) {
-  if (weights.copy_from_model) weights.copy_from_model();
+  copy_from_model(weights);
   const auto rows = std::make_shared<std::vector<float>>(size_t{spec.rows} * spec.row_length);
   std::ranges::copy(weights.values, rows->begin());
   PartitionView view{.rows = spec.rows,

@@ -8,24 +8,28 @@
 
 namespace hemiola::runtime {
 
-void MirroredReplicas::add(TableId table, std::span<float> values, size_t statistics) {
+void MirroredReplicas::add(TableId table, const AveragedValues& memory) {
+  Replica replica{table, memory};
   // Changes to stale values are added up only if several workers share the table.
-  Replica replica{table, values, config_.sync.averages() || declared_.is_alone() ? 0 : statistics};
+  if (!config_.sync.averages() && !declared_.is_alone()) replica.statistics = memory.statistics;
   for (uint32_t k = 0; k < declared_.table(table).spec.rows; ++k) replica.keys.push_back(Key{k});
-  replica.base.assign(values.begin(), values.end());
+  replica.base.assign_range(memory.values);
   replicas_.push_back(std::move(replica));
 }
 
 // The program may have changed the statistics before its first call. The worker keeps these
 // changes only if the table still has the initial values from which they were computed.
 void MirroredReplicas::start(WorkerGeneration& generation) {
+  copy_from_models();
   if (!are_shared()) return push_changes(generation), refresh(generation);
   // The changes wait for the first step or mean. Shares pushed now would not survive a failure.
   for (Replica& replica : replicas_) {
     rebase(generation, replica, false);
-    if (generation.node.has_initial_values) continue;
-    std::ranges::copy(std::span(replica.base).last(replica.statistics),
-                      replica.values.last(replica.statistics).begin());
+    if (!generation.node.has_initial_values) {
+      std::ranges::copy(std::span(replica.base).last(replica.statistics),
+                        replica.values.last(replica.statistics).begin());
+    }
+    copy_to_model(replica.memory);
   }
 }
 
@@ -44,16 +48,21 @@ void MirroredReplicas::push_changes(WorkerGeneration& generation) {
 void MirroredReplicas::push_step(WorkerGeneration& generation) {
   if (declared_.is_alone()) return;
   ++steps_since_average_;
+  copy_from_models();
   for (Replica& replica : replicas_) set_statistics_aside(replica);
   push_changes(generation);
 }
 
 void MirroredReplicas::push_together(WorkerGeneration& generation) {
+  copy_from_models();
   if (!are_shared()) return push_changes(generation);
   // After this barrier the tables have all steps, and every worker has read its replicas.
   generation.state->barrier();
   if (mean_.on_votes(generation.sum(mean_.vote(has_changed_replicas())))) {
-    for (Replica& replica : replicas_) rebase(generation, replica, mean_.keeps_contribution());
+    for (Replica& replica : replicas_) {
+      rebase(generation, replica, mean_.keeps_contribution());
+      copy_to_model(replica.memory);  // from which a repeated attempt begins
+    }
     mean_.on_contribution_fixed();
     const auto steps = static_cast<double>(steps_since_average_);
     const double all_steps = generation.sum({steps})[0], share = 1.0 / generation.place().workers();
@@ -102,6 +111,12 @@ void MirroredReplicas::push_share(WorkerGeneration& generation, Replica& replica
               static_cast<float>(of_trained_values));
 }
 
+void MirroredReplicas::copy_from_models() {
+  for (const Replica& replica : replicas_) {
+    if (!replica.is_pushed && replica.own_statistics.empty()) copy_from_model(replica.memory);
+  }
+}
+
 void MirroredReplicas::set_statistics_aside(Replica& replica) {
   if (replica.is_pushed || !replica.own_statistics.empty()) return;
   const std::span<float> statistics = replica.values.last(replica.statistics);
@@ -145,6 +160,7 @@ void MirroredReplicas::refresh(WorkerGeneration& generation) {
     }
     std::ranges::copy(replica.own_statistics, replica.values.subspan(refreshed).begin());
     replica.own_statistics.clear();
+    copy_to_model(replica.memory);
     replica.is_pushed = false;
     replica.was_ever_refreshed = true;
   }

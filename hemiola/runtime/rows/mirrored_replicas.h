@@ -16,7 +16,7 @@ class MirroredReplicas {
   MirroredReplicas(const EngineConfig& config, const Declarations& declared, RowAccess& access)
       : config_(config), declared_(declared), access_(access) {}
 
-  void add(TableId table, std::span<float> values, size_t statistics);
+  void add(TableId table, const AveragedValues& memory);
   // Whether changes reach the other workers as soon as they are pushed.
   bool are_shared() const {
     return !replicas_.empty() && !declared_.is_alone() && !config_.sync.averages();
@@ -37,7 +37,8 @@ class MirroredReplicas {
  private:
   struct Replica {
     TableId table;
-    std::span<float> values;
+    AveragedValues memory;
+    std::span<float> values = memory.values;
     // The last values, which only push_together() pushes, weighted by the worker's steps. Changes
     // that were computed from stale values could make a variance negative.
     size_t statistics = 0;
@@ -51,6 +52,8 @@ class MirroredReplicas {
     bool was_ever_refreshed = false;
   };
 
+  // Before the values are read, unless they have been pushed or prepared for that.
+  void copy_from_models();
   static void set_statistics_aside(Replica& replica);
   static bool differs_from_base(const Replica& replica);
   bool has_changed_replicas() const;

@@ -92,16 +92,21 @@ void WorkerModel::end_training_pass(WorkerGeneration& generation) {
 
 void WorkerModel::set_replicas_aside() {
   if (declared_.exact_steps()) return;
+  if (borrowed.is_lent())
+    slot_.until_done([&](WorkerGeneration& generation) { borrowed.take_back(generation); });
   for (const DeclaredReplica& replica : declared_.replicas()) {
+    copy_from_model(replica.memory);
     set_aside_.emplace_back(replica.memory.values.begin(), replica.memory.values.end());
   }
 }
 
 void WorkerModel::swap_replicas() {
   for (size_t i = 0; i < set_aside_.size(); ++i) {
-    const std::span<float> values = declared_.replicas()[i].memory.values;
-    if (std::ranges::equal(set_aside_[i], values)) set_aside_[i].clear();
-    std::ranges::swap_ranges(set_aside_[i], values);
+    const AveragedValues& memory = declared_.replicas()[i].memory;
+    copy_from_model(memory);
+    if (std::ranges::equal(set_aside_[i], memory.values)) set_aside_[i].clear();
+    std::ranges::swap_ranges(set_aside_[i], memory.values);
+    if (!set_aside_[i].empty()) copy_to_model(memory);
   }
 }
 

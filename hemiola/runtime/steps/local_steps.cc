@@ -28,37 +28,66 @@ std::optional<uint32_t> LocalSteps::next(std::vector<UpcomingMicroBatch>& upcomi
 }
 
 void LocalSteps::add(const Contribution& contribution) {
-  const double weight =
-      contribution.weight < 0 ? static_cast<double>(contribution.examples) : contribution.weight;
-  StepTotals& totals = outcome_.totals;
+  auto summary = contribution.device ? contribution.device->summarise() : nullptr;
+  wait_for_device();
   ++outcome_.micro_batches;
-  totals.examples += contribution.examples;
-  totals.weight += weight;
-  totals.values.resize(std::max(totals.values.size(), contribution.values.size()));
-  for (size_t i = 0; i < contribution.values.size() && weight > 0; ++i) {
-    totals.values[i] += weight * contribution.values[i];
-  }
+  outcome_.totals.examples = open_.examples += contribution.examples;
+  on_device_ = std::move(summary);
+  examples_on_device_ = contribution.examples;
+  if (!on_device_) add_numbers(contribution.weight_in_mean(), contribution.values);
+}
+
+void LocalSteps::wait_for_device() {
+  if (!on_device_) return;
+  on_device_->wait();
+  const auto summary = std::exchange(on_device_, nullptr);
+  const MicroBatchSummary::Numbers& numbers = *summary->poll();
+  device_seconds_ = numbers.seconds;
+  add_numbers(numbers.weight < 0 ? static_cast<double>(examples_on_device_) : numbers.weight,
+              numbers.values);
+  if (std::exchange(has_open_ended_, false)) close_step();
+}
+
+void LocalSteps::add_numbers(double weight, std::span<const double> values) {
+  open_.weight += weight;
+  open_.values.resize(std::max(open_.values.size(), values.size()));
+  for (size_t i = 0; i < values.size() && weight > 0; ++i) open_.values[i] += weight * values[i];
 }
 
 steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
-  StepTotals& totals = outcome_.totals;
-  if (outcome_.micro_batches == 0) {
-    totals.values = last.totals.values;
-    return std::move(outcome_);
+  if (outcome_.micro_batches > 0) {
+    trained_ = open_.examples;
+    has_open_ended_ = on_device_ != nullptr;
+    if (!on_device_) close_step();
   }
+  outcome_.totals.values = closed_ ? closed_->values : last.totals.values;
+  return std::move(outcome_);
+}
+
+const StepTotals& LocalSteps::totals(const steps::StepOutcome& outcome) {
+  wait_for_device();
+  if (!closed_) return outcome.totals;
+  return totals_ = outcome.micro_batches > 0 ? *closed_ : StepTotals{.values = closed_->values};
+}
+
+// A device computes on while its program waits for others, which the program's own time misses.
+void LocalSteps::measure(Instant now) {
+  measured_ = std::max((now - began_).seconds() / share_size_, device_seconds_);
+}
+
+void LocalSteps::close_step() {
+  StepTotals& totals = closed_.emplace(std::exchange(open_, {}));
   for (double& value : totals.values) value = totals.weight > 0 ? value / totals.weight : 0;
-  trained_ = totals.examples;
-  if (!records_.counts_work()) return std::move(outcome_);
+  if (!records_.counts_work()) return;
   const auto examples = static_cast<double>(totals.examples);
   tally_[kExamples] += examples;
-  if (totals.values.empty()) return std::move(outcome_);
+  if (totals.values.empty()) return;
   if (const double loss = totals.values[0]; std::isfinite(loss)) {
     tally_[kExamplesWithLoss] += examples;
     tally_[kLossTimesExamples] += examples * loss;
   } else {
     ++tally_[kNonFiniteLosses];
   }
-  return std::move(outcome_);
 }
 
 void LocalSteps::apply_tally(std::span<const double> sums) {

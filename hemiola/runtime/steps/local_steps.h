@@ -1,14 +1,19 @@
 // One worker's share of a local step. No worker knows the totals of the whole step, so each keeps a
 // *tally* of its examples and their loss, which the next collective operation adds up.
+//
+// A device may still be computing the latest micro-batch when its step ends. The step's totals are
+// then completed when the next micro-batch has been launched, or when somebody asks for them.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
+#include "hemiola/device_sum.h"
 #include "hemiola/exact_steps.h"
 #include "hemiola/runtime/position/epoch_records.h"
 #include "hemiola/steps/calls.h"
@@ -22,28 +27,41 @@ class LocalSteps {
   void begin(const steps::TakeShare& call, Instant now);
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
   void add(const Contribution& contribution);
-  // After an empty share, the outcome has the values of the `last` one.
+  void wait_for_device();
+  // The outcome has the latest values that are known, which may be those of the `last` step.
   steps::StepOutcome end(const steps::StepOutcome& last);
+  // Those of the latest step, whose `outcome` end() has returned. It waits for a device.
+  const StepTotals& totals(const steps::StepOutcome& outcome);
   uint32_t micro_batches_of_step() const { return left_.total; }  // in all shares
   // Of the latest step; nothing if its share was empty.
   std::optional<uint64_t> take_trained_examples() { return std::exchange(trained_, std::nullopt); }
   // Call this when the optimizer has applied a share that was not empty.
-  void measure(Instant now) { measured_ = (now - began_).seconds() / share_size_; }
+  void measure(Instant now);
   // See LocalStepBegun::micro_batch_seconds.
   double take_measurement() { return std::exchange(measured_, 0); }
 
-  std::span<const double> tally() const { return tally_; }
+  std::span<const double> tally() { return wait_for_device(), tally_; }
   void apply_tally(std::span<const double> sums);
 
  private:
   enum TallyEntry { kExamples, kExamplesWithLoss, kLossTimesExamples, kNonFiniteLosses, kEntries };
+
+  void add_numbers(double weight, std::span<const double> values);
+  void close_step();
 
   EpochRecords& records_;
   steps::Share left_, next_share_;
   uint32_t share_size_ = 0;
   Instant began_;
   double measured_ = 0;
-  steps::StepOutcome outcome_;  // weighted sums, until end() makes them means
+  double device_seconds_ = 0;   // of the latest micro-batch that a device has finished
+  steps::StepOutcome outcome_;  // of the current step; its totals have only the examples
+  std::shared_ptr<MicroBatchSummary> on_device_;
+  uint64_t examples_on_device_ = 0;
+  StepTotals open_;  // weighted sums of the step of the latest micro-batch
+  bool has_open_ended_ = false;
+  std::optional<StepTotals> closed_;  // the means of the latest complete step with micro-batches
+  StepTotals totals_;
   std::optional<uint64_t> trained_;
   std::array<double, kEntries> tally_{};
 };

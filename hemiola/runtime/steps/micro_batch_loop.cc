@@ -106,7 +106,7 @@ void MicroBatchLoop::require_valid(const Contribution& contribution) const {
   if (!computing_) throw Error("call contribute() once in each iteration of micro_batches()");
   if (is_audit_ && contribution.device)
     throw Error("while is_audit(), a contribution must have its values instead of a `device`");
-  if (contribution.device && !model_.is_local()) return;
+  if (contribution.device) return;
   if (!model_.is_local() && contribution.tensors.size() != tensors.size()) {
     throw Error(fmt::format("a contribution has {} tensors, but the model has declared {}",
                             contribution.tensors.size(), tensors.size()));
@@ -131,8 +131,9 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
     return contribute_exact({index, contribution, std::move(rows),
                              contribution.device ? contribution.device->summarise() : nullptr});
   }
-  meter_.end_work();
   local_.add(contribution);
+  if (meter_.is_slowed_down()) local_.wait_for_device();  // the delay is a multiple of its time
+  meter_.end_work();
   slot_.try_once(
       [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },
       boundaries_.save_alone);

@@ -120,8 +120,8 @@ void ProgramModel::fetch(WorkerGeneration& generation, const Donors& donors) {
   const Resumed* resumed = generation.node.resumed;
   if (resumed && resumed->checkpoint.manifest().sequence > 0) {
     fetched_ = resumed->checkpoint.program_state();
-  } else if (resumed && model_.averaged.copy_to_model) {
-    model_.averaged.copy_to_model();
+  } else if (resumed) {
+    copy_to_model(model_.averaged);
   }
 }
 
@@ -276,8 +276,9 @@ std::string ProgramModel::name_of_non_finite_input() const {
   for (size_t tensor = 0; tensor < outcome_.largest.size(); ++tensor) {
     if (outcome_.largest[tensor] == steps::kNotFinite) return model_.tensors[tensor].name;
   }
+  if (!is_local() || model_.averaged.add_to_model) return "";  // the array is not the model
   const std::span<const float> values = model_.averaged.values;
-  return is_local() && !vec().all_finite(values.data(), values.size()) ? "averaged.values" : "";
+  return vec().all_finite(values.data(), values.size()) ? "" : "averaged.values";
 }
 
 bool ProgramModel::last_step_was_finite() const {

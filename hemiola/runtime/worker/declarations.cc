@@ -202,6 +202,12 @@ void describe_compression(const CodecRule& codec, steps::Options& steps) {
   steps.bits = codec.bits;
 }
 
+void require_both_copies(const AveragedValues& memory) {
+  const bool has_any = memory.copy_from_model || memory.copy_to_model || memory.add_to_model;
+  if (has_any && !(memory.copy_from_model && memory.copy_to_model))
+    throw Error("a model that is kept elsewhere needs both `copy_from_model` and `copy_to_model`");
+}
+
 }  // namespace
 
 void Declarations::require_open(const std::string& what) const {
@@ -287,8 +293,11 @@ TableId Declarations::add(DeclaredTable table) {
   return TableId{static_cast<uint32_t>(tables_.size() - 1)};
 }
 
-std::optional<TableId> Declarations::add_replica(const std::string& name, std::span<float> values,
-                                                 size_t statistics) {
+std::optional<TableId> Declarations::add_replica(const std::string& name,
+                                                 const AveragedValues& memory) {
+  const std::span<float> values = memory.values;
+  const size_t statistics = memory.statistics;
+  require_both_copies(memory);
   if (values.empty()) {
     throw Error(fmt::format("replica `{}` has no values; allocate them before declaring it", name));
   }
@@ -303,7 +312,7 @@ std::optional<TableId> Declarations::add_replica(const std::string& name, std::s
     shape.init = hemiola::values(std::move(padded));
   }
   const TableId table = add_table(name, shape);
-  replicas_.push_back({{values, statistics}, table});
+  replicas_.push_back({memory, table});
   if (!scheme_can_borrow()) return table;
   text_ += fmt::format("replica {} = {} values with hash {}, {} statistics\n", name, values.size(),
                        hash_bytes(std::as_bytes(values)) >> 32, statistics);
@@ -327,6 +336,7 @@ BorrowedMemory Declarations::borrowed_memory() const {
     memory.parameters.push_back(values.first(values.size() - replica.memory.statistics));
     memory.statistics.push_back(values.last(replica.memory.statistics));
   }
+  memory.can_be_lent = lends_replica();
   return memory;
 }
 
@@ -372,6 +382,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
     text_ += fmt::format("values to average = {}, with {} statistics\n", averaged.values.size(),
                          averaged.statistics);
   }
+  require_both_copies(model.averaged);
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};
   exact_weights_ = model.averaged;

@@ -30,6 +30,14 @@ struct DeclaredTable {
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into this
 };
 
+// These copy all values between the array and a model that is kept elsewhere, if there is one.
+inline void copy_from_model(const AveragedValues& memory) {
+  if (memory.copy_from_model) memory.copy_from_model(0, memory.values.size());
+}
+inline void copy_to_model(const AveragedValues& memory) {
+  if (memory.copy_to_model) memory.copy_to_model(0, memory.values.size());
+}
+
 struct DeclaredReplica {
   AveragedValues memory;
   // Stores the array, cut into rows. A model of exact steps has none, unless it has other tables.
@@ -52,9 +60,7 @@ class Declarations {
   TableId add_table(const std::string& name, const TableShape& shape);
   TableId add_table(TableSpec spec, TableDetails details);
   // Returns the table in which the replica is trained, or nullopt if the scheme borrows its memory.
-  // The last `statistics` values have no gradients.
-  std::optional<TableId> add_replica(const std::string& name, std::span<float> values,
-                                     size_t statistics);
+  std::optional<TableId> add_replica(const std::string& name, const AveragedValues& memory);
   uint32_t add_sampler(SamplerSpec spec);
   void add_hook(DeclaredHook hook);
   void add_exact_steps(const ExactModel& model);
@@ -85,6 +91,8 @@ class Declarations {
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
   // An averaging scheme works either on the program's own arrays, or on copies of the tables.
   bool borrows_replicas() const { return scheme_can_borrow() && !replicas_.empty(); }
+  // Whether a scheme that borrows the replica may also use it while the program computes.
+  bool lends_replica() const { return replicas_.size() == 1 && replicas_[0].memory.add_to_model; }
   bool averages_tables() const {
     return config_.sync.averages() && !borrows_replicas() && !tables_.empty();
   }

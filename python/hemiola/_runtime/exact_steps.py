@@ -21,8 +21,9 @@ class Units(NamedTuple):
 class AveragedValues(NamedTuple):
     values: np.ndarray
     statistics: int = 0
-    copy_from_model: Callable[[], object] | None = None
-    copy_to_model: Callable[[], object] | None = None
+    copy_from_model: Callable[[int, int], object] | None = None
+    copy_to_model: Callable[[int, int], object] | None = None
+    add_to_model: Callable[[int, int], object] | None = None
 
 
 def find_non_finite_array(parts: Iterable[Any]) -> str:

@@ -188,8 +188,7 @@ class Run:
         array, and the script's tables are on the parameter server under "async". The last
         `statistics` values are not trained, and are averaged only in collective operations.
         """
-        declare_replica(self._engine, name, values, statistics)
-        self._has_tables = True
+        self._replica(name, AveragedValues(values, statistics))
 
     def sampler(self, table: Table, weights: Any = None) -> KeySampler:
         """Declares a sampler of a table with `rows`, in proportion to `weights` or uniform."""
@@ -566,6 +565,10 @@ class Run:
         return self._workers
 
     # For the integrations with frameworks
+
+    def _replica(self, name: str, memory: AveragedValues) -> None:
+        declare_replica(self._engine, name, memory)
+        self._has_tables = True
 
     def _exact_steps(self, tensors: Iterable[tuple[str, int, bool]],
                      save: Callable[[], Sequence[Any]], load: Callable[[memoryview], object],

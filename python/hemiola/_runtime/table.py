@@ -14,6 +14,7 @@ from .._base.errors import error_with_code
 from .._core import Error
 from .declarations import Init, RowOptimizer, finite_number, optimizer_fields
 from .engine import Engine
+from .exact_steps import AveragedValues
 
 MAX_COUNT = 2**32 - 1
 _NUMPY = _core.NumPy()
@@ -179,8 +180,9 @@ def prefetch_tables(engine: Engine, ids: Mapping[Table, Any], steps: int) -> Non
                 whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
 
 
-def declare_replica(engine: Engine, name: str, values: np.ndarray, statistics: int) -> None:
+def declare_replica(engine: Engine, name: str, memory: AveragedValues) -> None:
     """The array cannot be converted, because it is changed in place."""
+    values = memory.values
     if not isinstance(name, str) or not name.isprintable():
         raise Error(f"the name of a replica must be a printable string, not {name!r}")
     if not (isinstance(values, np.ndarray) and values.dtype == np.float32 and values.flags.carray):
@@ -188,7 +190,8 @@ def declare_replica(engine: Engine, name: str, values: np.ndarray, statistics: i
                     "float32, because it is changed in place")
     if not np.isfinite(values).all():
         raise Error(f"an initial value of `{name}` is NaN or infinite")
-    engine.call("replica", name, values, whole_number(statistics, "statistics"))
+    engine.call("replica", name,
+                memory._replace(statistics=whole_number(memory.statistics, "statistics")))
 
 
 class KeySampler:

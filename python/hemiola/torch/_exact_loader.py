@@ -226,9 +226,8 @@ class ExactStep(Step):
                 yield batch
                 self.micro_batch = None
                 stepper.contribute(index, count, examples, self._weight, self._values)
-        stepper.commit()
-        _, self.total_weight, means = stepper.engine.totals()
-        if self.index == 0 and self.total_weight > 0:
-            stepper.refuse_evaluation()
-        self.means = tuple(means)
+        self._totals = stepper.commit()
+        if self.index == 0 and stepper.seems_to_evaluate() and self.total_weight > 0:
+            raise Error("this pass over run.loader() is in eval mode and has no gradients, but a "
+                        "loader is only for training; evaluate with run.mean() over run.shard()")
         self._random_state.advance()

@@ -42,6 +42,7 @@ class ExactRun(Run):
                  precision: str | None = None, check_every: int = 32, sum_on_device: bool = True,
                  **options: Any) -> None:
         self._sums: StepSums | None = None
+        self._dense: Replica | None = None
         self._cursor_loaders = 0
         training_state = TrainingState(model, optimizers, objects)
         self._gradients = Gradients(model, training_state.parameters.trainable, optimizers)
@@ -52,6 +53,7 @@ class ExactRun(Run):
                 raise Error(f"the scheme {scheme!r} is for a model with a hemiola.torch.Embedding; "
                             "choose 'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
             replica = _replica_of(model, optimizers, objects) if self.averages else None
+            self._dense = replica
             rows = ExactRows(self, model) if embeddings_in(model) else None
             tensors = self._gradients.declarations + training_state.buffers.declarations
             precision = precision or self._default_precision()
@@ -153,6 +155,8 @@ class ExactRun(Run):
 
     def _release(self) -> None:
         if self._sums:
-            self._sums.release_device()
+            self._sums.close()
             self._stepper.leaks.remove_hooks()
+        if self._dense:
+            self._dense.close()
         self._gradients.clear()

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 import torch
 
 from ._devices.groups import Tensors
+from ._devices.summaries import Number
 
 
 class Gradients:
@@ -87,6 +88,18 @@ class Gradients:
             parameter.grad = gradient
 
 
+def _moved_towards(mean: torch.Tensor | None, gradient: torch.Tensor | None,
+                   fraction: Number) -> torch.Tensor | None:
+    """None stands for zeros. It may overwrite both tensors."""
+    if mean is not None:
+        return mean.mul_(1 - fraction) if gradient is None else mean.lerp_(gradient, fraction)
+    if gradient is None:
+        return None
+    if not gradient.is_cpu:  # it may belong to a CUDA graph, which the next micro-batch replays
+        return gradient * fraction
+    return gradient.mul_(fraction) if fraction != 1 else gradient
+
+
 class MeanGradients:
     """The weighted mean gradient of this node's micro-batches."""
 
@@ -95,29 +108,32 @@ class MeanGradients:
         self._dense: list[torch.Tensor | None] = [None] * len(parameters)  # means so far
         # Adding sparse gradients one by one would copy their sum each time.
         self._sparse: list[list[tuple[torch.Tensor, float]]] = [[] for _ in parameters]
-        self._weight = 0.0
+        self._weight: Number = 0.0
         self.assign()
 
-    def take(self, weight: float) -> None:
-        """Moves `.grad` into the mean."""
-        self._weight += weight
-        for number, parameter in enumerate(self._parameters):
-            gradient, parameter.grad = parameter.grad, None
-            if weight == 0:
-                continue
+    def take(self, weight: Number) -> None:
+        """Moves `.grad` into the mean. The weight of a sparse gradient must not be a tensor."""
+        gradients = [parameter.grad for parameter in self._parameters]
+        for parameter in self._parameters:
+            parameter.grad = None
+        self._weight = self._weight + weight
+        fraction: Number
+        if isinstance(weight, torch.Tensor):
+            fraction, is_empty = (weight / self._weight).float().nan_to_num(), weight == 0
+            for gradient in gradients:  # that of a mean over nothing is NaN
+                if gradient is not None:
+                    gradient.masked_fill_(is_empty.to(gradient.device), 0)
+        elif weight == 0:
+            return
+        else:
+            fraction = weight / self._weight
+        for number, gradient in enumerate(gradients):
             if gradient is not None and gradient.is_sparse:
-                self._sparse[number].append((gradient, weight))
+                self._sparse[number].append((gradient, float(weight)))
                 gradient = None
-            fraction, mean = weight / self._weight, self._dense[number]
-            if mean is not None and gradient is not None:
-                mean.lerp_(gradient, fraction)
-            elif mean is not None:
-                mean.mul_(1 - fraction)
-            elif gradient is not None and gradient.is_cuda:
-                # It may belong to a CUDA graph, which the next micro-batch replays.
-                self._dense[number] = gradient * fraction
-            elif gradient is not None:
-                self._dense[number] = gradient if fraction == 1 else gradient.mul_(fraction)
+            if isinstance(fraction, torch.Tensor):
+                fraction = fraction.to(self._parameters[number].device)
+            self._dense[number] = _moved_towards(self._dense[number], gradient, fraction)
 
     @property
     def exist(self) -> bool:

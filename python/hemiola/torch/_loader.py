@@ -19,6 +19,7 @@ from .._core import Error, describe_work
 from ._data.samplers import describe_sampler, draw
 from ._data.stream import is_stream
 from ._devices.summaries import Number, checked_weight
+from ._devices.transfers import numbers
 from ._prefetch import Prefetcher
 from ._refusals import check_at_least
 from ._seeds import derive_key, permutation, seed_generators
@@ -195,6 +196,38 @@ class Pass(abc.ABC):
         return load_examples(self._loader.dataset, indices, self._loader.collate_fn)
 
 
+class Totals(NamedTuple):
+    weight: float = 0.0
+    means: tuple[float, ...] = ()
+
+
+class OwnTotals:
+    """The totals of this node's micro-batches in a step. Only result() waits for a device."""
+
+    def __init__(self) -> None:
+        self._micro_batches: list[list[Number]] = []
+        self._result: Totals | None = None
+
+    def __bool__(self) -> bool:
+        return bool(self._micro_batches)
+
+    def add(self, weight: Number, values: Sequence[Number]) -> None:
+        self._micro_batches.append([weight, *values])
+
+    def result(self) -> Totals:
+        if not self._result:
+            on_host = iter(numbers(list(itertools.chain(*self._micro_batches))))
+            total, sums = 0.0, list[float]()
+            for length in map(len, self._micro_batches):
+                weight, *values = itertools.islice(on_host, length)
+                total += weight
+                # A mean over nothing is NaN.
+                sums = [before + (weight * value if weight else 0) for before, value
+                        in itertools.zip_longest(sums, values, fillvalue=0.0)]
+            self._result = Totals(total, tuple(one / total if total else 0.0 for one in sums))
+        return self._result
+
+
 class Step(abc.ABC):
     """One step of the optimizer. Iterating over it yields this node's micro-batches, if any.
 
@@ -204,7 +237,8 @@ class Step(abc.ABC):
 
     In a local step, under an averaging scheme, `.grad`, `means` and `total_weight` are those of
     this node's micro-batches. A slow node has none in some steps. Every `.grad` is then None, so
-    that the optimizer does nothing, and `means` stay as they were in its last step.
+    that the optimizer does nothing, and `means` stay as they were in its last step. Reading
+    `means`, `loss` or `total_weight` there waits for a GPU, as `loss.item()` does.
 
     With embeddings under a scheme, each node takes steps of its own. The "whole batch" is then,
     here and below, this node's share of a batch, and `index` and `number` estimate the job's.
@@ -214,8 +248,6 @@ class Step(abc.ABC):
         number: The number of the step in the whole job, from 0.
         examples: The size of the whole batch.
         micro_batch: Inside the loop, the number of the current micro-batch in the whole batch.
-        means: After the loop, the batch's means of the values passed to record().
-        total_weight: After the loop, the sum of the micro-batches' weights.
     """
 
     def __init__(self, index: int, number: int, examples: int) -> None:
@@ -223,12 +255,21 @@ class Step(abc.ABC):
         self.number = number
         self.examples = examples
         self.micro_batch: int | None = None
-        self.means: tuple[float, ...] = ()
-        self.total_weight = 0.0
+        self._totals: Callable[[], Totals] = Totals
         self._has_begun = False
         self._has_ended = False
         self._weight: Number = 0
         self._values: list[Number] = []
+
+    @property
+    def means(self) -> tuple[float, ...]:
+        """After the loop, the batch's means of the values passed to record()."""
+        return self._totals().means
+
+    @property
+    def total_weight(self) -> float:
+        """After the loop, the sum of the micro-batches' weights."""
+        return self._totals().weight
 
     @property
     def loss(self) -> float | None:

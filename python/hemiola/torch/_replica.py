@@ -1,11 +1,13 @@
 """Keeps the trained parameters of a model in one array, on which the engine can average them.
 
-Float32 tensors on the CPU become views of it. Those on a device, and those of other types, have a
-*mirror* there: a copy that is synchronised before and after the engine uses it.
+If all parameters are float32 on the CPU, they become views of it. Otherwise the tensors only have
+a *mirror* there: a copy that is brought up to date when the engine asks for it.
 Persistent buffers follow the parameters, except non-finite ones such as attention masks.
 """
 
+import contextlib
 import math
+import mmap
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -15,7 +17,8 @@ import torch
 from .._core import Error
 from .._runtime.exact_steps import AveragedValues
 from ._buffers import BuffersAtJoin, persistent_buffers
-from ._devices.transfers import download, upload
+from ._devices.choice import device_of
+from ._devices.mirrors import Mirrors
 
 NAME = "dense"  # in settings and saved models, the name of the parameters outside embeddings
 _ALIGNMENT = 16  # floats in a cache line
@@ -34,6 +37,14 @@ def _padded_size(tensor: torch.Tensor) -> int:
     return math.ceil(tensor.numel() / _ALIGNMENT) * _ALIGNMENT
 
 
+def _zeros_in_own_pages(size: int) -> np.ndarray:
+    """Pinning them thus affects no other memory."""
+    pages = mmap.mmap(-1, 4 * max(size, 1), flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
+    with contextlib.suppress(OSError):
+        pages.madvise(mmap.MADV_HUGEPAGE)
+    return np.frombuffer(pages, np.float32, size)
+
+
 def _not_averaged(name: str) -> Error:
     return Error(f"the parameter '{name}' was frozen or missing at join(), so it does not count as "
                  "trained; set requires_grad before join(), and freeze it after join()")
@@ -45,6 +56,7 @@ class Replica:
     Attributes:
         values: The array. It is filled by copy_tensors_in() or move_tensors_in().
         statistics: The number of values at its end that belong to buffers.
+        is_mirrored: Whether the array has only mirrors, which may be out of date.
     """
 
     def __init__(self, model: torch.nn.Module, any_buffers: bool = False) -> None:
@@ -64,17 +76,16 @@ class Replica:
         for name, tensor in self.tensors.items():
             self._offsets[name] = size
             size += _padded_size(tensor)
-        memory = np.zeros(size + _ALIGNMENT, np.float32)
-        start = -memory.ctypes.data // memory.itemsize % _ALIGNMENT
-        self.values = memory[start:start + size]
+        self.values = _zeros_in_own_pages(size)
         # Each view has its own storage, so that saving does not mistake them for tied weights.
         self._views = {name: torch.from_numpy(self.values[offset:offset + tensor.numel()])
                        .view(tensor.shape)
                        for (name, tensor), offset in zip(self.tensors.items(),
                                                          self._offsets.values())}
+        self.is_mirrored = not all(map(_fits_array, self.parameters.values() or buffers.values()))
         self._mirrored = {name: tensor for name, tensor in self.tensors.items()
-                          if not _fits_array(tensor)}
-        self.mirrors = [self._views[name] for name in self._mirrored]
+                          if self.is_mirrored or not _fits_array(tensor)}
+        self._mirrors: Mirrors | None = None
 
     def facts(self) -> dict[str, float]:
         """Returns the tensors' offsets and sizes, which load_tensors() reads from a saved model."""
@@ -110,19 +121,28 @@ class Replica:
     def averaged_values(self, wrap: Callable[[Any], Any] = lambda copy: copy) -> AveragedValues:
         if not self._mirrored:
             return AveragedValues(self.values, self.statistics)
-        return AveragedValues(self.values, self.statistics, wrap(self.write_mirrors),
-                              wrap(self.read_mirrors))
+        tensors = {self._offsets[name]: tensor for name, tensor in self._mirrored.items()}
+        device = device_of(self._model) if self.is_mirrored else None
+        mirrors = self._mirrors = Mirrors(self.values, tensors, device)
+        return AveragedValues(self.values, self.statistics, wrap(mirrors.copy_from_model),
+                              wrap(mirrors.copy_to_model),
+                              wrap(mirrors.add_to_model) if self.is_mirrored else None)
+
+    def close(self) -> None:
+        if self._mirrors:
+            self._mirrors.close()
 
     def saved_values(self) -> AveragedValues | None:
         """For a model that keeps its tensors, and uses the array only for its saved model."""
-        def copy_current_tensors() -> None:
+        def copy_current_tensors(*_: int) -> None:
             current = dict(self._model.named_parameters()) | dict(self._model.named_buffers())
             for name, view in self._views.items():
                 view.copy_(current[name].detach())
 
         return AveragedValues(
             self.values, self.statistics, copy_current_tensors,
-            lambda: load_tensors(self._model, self.values, self.facts())) if self.tensors else None
+            lambda *_: load_tensors(self._model, self.values, self.facts())
+        ) if self.tensors else None
 
     def check_tensors(self) -> None:
         """Raises Error if the program has changed the model so that a part is not averaged."""
@@ -143,21 +163,6 @@ class Replica:
         for name, parameter in self._frozen.items():
             if parameter.requires_grad:
                 raise _not_averaged(name)
-
-    def write_mirrors(self) -> None:
-        tensors = download([tensor.detach() for tensor in self._mirrored.values()])
-        for mirror, tensor in zip(self.mirrors, tensors):
-            mirror.copy_(tensor)
-
-    def read_mirrors(self) -> None:
-        for mirror, original in zip(self.mirrors, self._mirrored.values()):
-            tensor, values = original.data, upload(mirror, original.device)
-            # Values that the engine has not changed keep their double precision.
-            if tensor.dtype == torch.float64:
-                values = torch.where(values == tensor.float(), tensor, values.double())
-            elif not tensor.is_floating_point():
-                values = values.round()
-            tensor.copy_(values)
 
 
 @torch.no_grad()

@@ -5,7 +5,6 @@ the exact step. Gradients and changes to buffers are thus removed before they ar
 local step, gradients are averaged here, and buffers change as in a single process.
 """
 
-import functools
 import sys
 import traceback
 from collections.abc import Callable, Sequence
@@ -17,10 +16,10 @@ from .._core import Error
 from .._runtime.exact_steps import ExactSteps
 from ._data.sample import hash_of_batch
 from ._devices.summaries import Number, checked_weight
-from ._devices.transfers import numbers
 from ._embeddings.exact_rows import ExactRows
 from ._gradients import Gradients, MeanGradients
 from ._leaks import LeakDetector
+from ._loader import OwnTotals, Totals
 from ._own_time import OwnTime
 from ._replica import Replica
 from ._rounding import RoundingCheck
@@ -57,6 +56,8 @@ class Stepper:
         self._rounding = RoundingCheck(gradients.declarations, engine.compressed_bits)
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
+        self._local_totals = OwnTotals()
+        self._last_totals: Callable[[], Totals] | None = None  # of a local step with micro-batches
         self._local_steps = 0
         self._hooks: list[RemovableHandle] = []  # that exist only during a part of a step
         self._has_checked_scaler = bool(state.scalers)
@@ -83,7 +84,8 @@ class Stepper:
         if self.rows:
             self.rows.begin_step(self.engine.loop_number)
         if self._replica and self.engine.is_local:
-            self._sums.release_device()
+            self._sums.release_memory()
+            self._local_totals = OwnTotals()
             if self._local_steps % _CHECK_REPLICA_EVERY == 0:
                 self._replica.check_tensors()
             self._local_steps += 1
@@ -99,6 +101,7 @@ class Stepper:
     def begin_micro_batch(self, batch: object) -> None:
         """Must be called right before the program computes a micro-batch."""
         self.audited_input = hash_of_batch(batch) if self.engine.is_audit else None
+        self._sums.begin_micro_batch()
         self._state.constant_buffers.remember()
         if self.rows:
             self.rows.begin_micro_batch(batch)
@@ -114,7 +117,7 @@ class Stepper:
 
     def _prepare(self, micro_batch: int, micro_batches: int, examples: int, weight: Number,
                  values: Sequence[Number]) -> Callable[[], object]:
-        if self.rows or self._local_gradients or self._gradients.may_be_sparse:
+        if self.rows or self._gradients.may_be_sparse:
             weight = checked_weight(float(weight))  # these need it on the host
         is_empty = not isinstance(weight, torch.Tensor) and weight == 0
         if self._watched is not None and self._watched._version != self._watched_version:
@@ -129,17 +132,20 @@ class Stepper:
             self._gradients.clear()
             values = [0.0] * len(values)
         if self._local_gradients:
-            self._local_gradients.take(float(weight))
-            return functools.partial(self.engine.contribute, [], examples, float(weight),
-                                     numbers(values))
+            self._local_gradients.take(weight)
+            self._local_totals.add(weight, values)
+            return self._sums.prepare_local(examples, weight, values)
         self._state.constant_buffers.require_unchanged()
         changes = self._state.buffers.take(micro_batch, micro_batches)
         gradients = self._gradients.take()
         self._rounding.observe(gradients)
         return self._sums.prepare(gradients + changes, examples, weight, values)
 
-    def commit(self) -> None:
-        """Gives the model the step's gradients. An exact step also updates the buffers."""
+    def commit(self) -> Callable[[], Totals]:
+        """Gives the model the step's gradients. An exact step also updates the buffers.
+
+        Returns a function for the step's totals, which waits for a device after a local step.
+        """
         self._do_chores()
         self.leaks.end_step()
         self._remove_hooks()
@@ -151,27 +157,39 @@ class Stepper:
         if self._local_gradients:
             self._local_gradients.assign()
             self._local_gradients = None
+            totals = self._totals_of_local_step()
         else:
+            totals = self._totals_in_engine()
             with self._own_time.measuring("copying"):
                 results = self._sums.results()
                 self._gradients.assign(results)
                 self._state.buffers.apply(results[len(self._gradients.declarations):])
         if self.rows or any(owner.grad is not None for owner in self._gradients.owners):
             self._empty_updates = 0
-        elif self.engine.totals()[1] > 0:
+        elif totals().weight > 0:
             self._is_update_empty = True
             self._before_updates(self._refuse_lasting_empty_updates)
+        return totals
 
-    def refuse_evaluation(self) -> None:
+    def seems_to_evaluate(self) -> bool:
         """Steps count as training, and a checkpoint between them would save swapped weights."""
         model = self._state.model
-        if not model.training and all(parameter.grad is None for parameter in model.parameters()):
-            raise Error("this pass over run.loader() is in eval mode and has no gradients, but a "
-                        "loader is only for training; evaluate with run.mean() over run.shard()")
+        return not model.training and all(one.grad is None for one in model.parameters())
 
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
         self._remove_hooks()
+
+    def _totals_of_local_step(self) -> Callable[[], Totals]:
+        if self._local_totals:
+            self._last_totals = self._local_totals.result
+            return self._last_totals
+        last = self._last_totals or self._totals_in_engine()
+        return lambda: Totals(0.0, last().means)
+
+    def _totals_in_engine(self) -> Callable[[], Totals]:
+        _, weight, means = self.engine.totals()
+        return lambda: Totals(weight, tuple(means))
 
     def _do_chores(self) -> None:
         """Once in a step, and if possible while the device is busy with a micro-batch."""

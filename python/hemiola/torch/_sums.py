@@ -67,7 +67,7 @@ class StepSums:
         self._steps_done = 0  # in this process
         self._has_room_for_results = True
         self._room_for_results: dict[torch.device, int] = {}  # in bytes, as far as it is checked
-        self._has_measured_step = self._has_warned = False
+        self._has_measured_step = self._has_warned = self._has_released = False
         if not devices or not sum_on_device:
             return
         if reason := missing_feature(devices[0]):
@@ -75,7 +75,7 @@ class StepSums:
             return
         dtype = torch.int64 if precision == "fixed64" else torch.float32
         self._sums = DeviceSum(declarations, dtype, engine.compressed_bits > 0)
-        self._summaries = Summaries(len(declarations), len(owners))
+        self._summaries = Summaries(len(declarations), len(owners), devices)
         self._link = engine.device_link(own_time.measuring("adding")(self._sums.begin),
                                         own_time.measuring("adding")(self._add),
                                         self._summaries.complete, len(declarations))
@@ -97,6 +97,10 @@ class StepSums:
             self._link.take_results(self._sums.keep_results(False))
         self._sums.mark_program()
 
+    def begin_micro_batch(self) -> None:
+        if self._sums:
+            self._summaries.note_launch()
+
     def prepare(self, tensors: Tensors, examples: int, weight: Number,
                 values: Sequence[Number]) -> Callable[[], object]:
         """Returns what contributes the micro-batch, which a device need not have finished then."""
@@ -112,6 +116,14 @@ class StepSums:
             self._terms = (), 0.0
 
         return contribute
+
+    def prepare_local(self, examples: int, weight: Number,
+                      values: Sequence[Number]) -> Callable[[], object]:
+        """Like prepare(), for a local step, of which the engine needs only these numbers."""
+        if not self._sums:
+            return self._prepare_on_host([], examples, weight, values)
+        self._summaries.begin(self._link, [], weight, values)
+        return functools.partial(self._engine.contribute, (), examples, device=self._link)
 
     def results(self) -> list[torch.Tensor | None]:
         """Ends a step that has been committed.
@@ -141,16 +153,24 @@ class StepSums:
                    for array in map(self._engine.result, range(len(self._sizes)))]
         return self._uploaded(results) if self._devices else results
 
-    def release_device(self) -> None:
+    def close(self) -> None:
         if self._sums:
             self._summaries.close()
+        self.release_memory()
+
+    def release_memory(self) -> None:
+        """No exact step may follow."""
+        if self._has_released:
+            return
+        self._has_released = True
+        if self._sums:
             self._link.close()
         if not self._copier or self._copier.close():
             if self._sums:
                 self._sums.release()  # the engine still refers to it
             if self._memory:
                 self._memory.close()
-        self._sums = self._copier = self._memory = None
+        self._copier = self._memory = None
 
     def _prepare_on_host(self, tensors: Tensors, examples: int, weight: Number,
                          values: Sequence[Number]) -> Callable[[], object]:

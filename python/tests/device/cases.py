@@ -31,6 +31,11 @@ def assert_same(one, other):
     torch.testing.assert_close(one, other, rtol=0, atol=0, equal_nan=True, check_device=False)
 
 
+def copied_bytes():
+    return (counters.down_pinned + counters.down_pageable + counters.up_pinned
+            + counters.up_pageable)
+
+
 def random_values(size, limit):
     """Floats of the 80 biased exponents up to `limit`, with zeros and denormals."""
     exponents = (limit - torch.randint(80, size)).clamp(min=0)
@@ -493,6 +498,51 @@ def test_the_sum_is_freed_when_local_steps_begin():
 def test_local_steps_end_as_on_the_cpu():
     model = nn.Sequential(nn.Linear(300, 4), nn.BatchNorm1d(4))
     assert_same(*(train(model, device, scheme="diloco(2)")[0] for device in (DEVICE, "cpu")))
+
+
+def test_local_steps_weigh_by_a_tensor_as_on_the_cpu_and_skip_what_weighs_nothing():
+    def results_on(device):
+        model, results = nn.ParameterList([torch.zeros(3), torch.zeros(2)]).to(device), []
+        with join(model, scheme="gossip") as run:
+            for step in run.loader(torch.tensor([0.0, 3, 0, 1, 4, 0, 2, 2]), 4, 1, shuffle=False):
+                for weight in step:
+                    loss = (model[int(weight > 2)] + weight.item()).square().sum() / weight.item()
+                    loss.backward()
+                    step.weight(weight[0].to(device))
+                    step.record(loss)
+                results.append([[one.grad for one in model], step.total_weight, step.means])
+        return results
+
+    torch.testing.assert_close(results_on(DEVICE), results_on("cpu"), check_device=False)
+
+
+def test_a_local_step_without_an_exchange_copies_nothing_and_leaves_the_gpu_busy():
+    model = nn.Sequential(nn.Linear(64, 64), nn.BatchNorm1d(64)).to(DEVICE)
+    optimizer, x = torch.optim.SGD(model.parameters()), torch.randn(8, 64).to(DEVICE)
+    steps, losses, was_busy = [], [], []
+    with torch.cuda.device(DEVICE), join(model, optimizer, scheme="diloco(30)",
+                                         settings={"sync.warm_start": 0}) as run:
+        for _ in run.epochs(1):
+            for step in run.loader(range(10), 1, 1):
+                for _ in step:
+                    if step.number == 2:  # after the first allocations
+                        before = counters.drains, copied_bytes()
+                    if step.number > 2:
+                        was_busy.append(not torch.cuda.current_stream().query())
+                        counters.skipped_s += 30
+                    (loss := model(x * step.number).sin().mean()).backward()
+                    if 2 <= step.number < 9:
+                        fake_cuda.work(30)
+                    step.weight((x > 0).sum())
+                    step.record(loss)
+                optimizer.step()
+                steps.append(step)
+                losses.append(loss.detach())
+                drains, copied = counters.drains, copied_bytes()
+    assert was_busy == [True] * 7 and drains == before[0]
+    assert copied - before[1] == 8 * (8 + 4)  # the weight and the loss
+    assert [step.loss for step in steps] == pytest.approx(torch.stack(losses).tolist())
+    assert run.history[0]["loss"] == pytest.approx(torch.stack(losses).mean().item())
 
 
 @pytest.mark.parametrize("scheme", [None, "shared", "diloco(2)"])

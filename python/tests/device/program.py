@@ -253,6 +253,26 @@ def embeddings(scheme):
     return result_of(model) | {"error": error}
 
 
+def averaged(scheme, dtype):
+    """Takes the steps of three rounds of diloco(30), on a model whose minimum is 3 everywhere."""
+    device = hemiola.torch.device()
+    model = nn.ParameterList([torch.zeros(300_000), torch.zeros(8, 50).t()])
+    model.to(device, getattr(torch, dtype))
+    optimizer, copied = torch.optim.SGD(model.parameters(), 0.1), []
+    settings = {"sync.warm_start": 0} if scheme.startswith("diloco") else {}
+    with hemiola.torch.join(model, optimizer, scheme=scheme, settings=settings) as run:
+        for step in run.loader(range(8), 8, 1, steps=95):
+            copied.append(counters.down_pinned + counters.up_pinned)
+            for _ in step:
+                for parameter in model:
+                    parameter.grad = parameter.detach() - 3
+            optimizer.step()
+    size = sum(parameter.nbytes for parameter in model)
+    return {"copies": (copied[-1] - copied[0]) / size, "staged": counters.pinned_bytes / size,
+            "error": max((parameter - 3).abs().max().item() for parameter in model)
+            } | result_of(model)
+
+
 class Watch:
     """Notes in which types a layer computes, and whether the training changes it."""
 
@@ -464,15 +484,16 @@ class Waits(nn.Linear):
 
     def __init__(self):
         super().__init__(3, 3)
-        self.marks = []
+        self.marks, self.drains = [], []
         self.of_steps = torch.zeros(2, dtype=torch.int64)  # within ExactStep, as in a plain loop
 
     def forward(self, x, labels=None, **_):
         self.marks.append(self.counts() - self.of_steps)
+        self.drains.append(counters.drains)
         return {"loss": super().forward(x).sin().mean()}
 
     def counts(self):
-        return torch.tensor([counters.waits, counters.up_pageable])
+        return torch.tensor([counters.waits_of_program, counters.up_pageable])
 
     def leaving_out_steps(self, micro_batches):
         def without_counts(step):
@@ -553,7 +574,10 @@ def fit_with_accelerate(model, data, scheme):
 
 
 def waits_under(framework):
-    """Between two micro-batches of a step: for the framework alone, in exact and in local steps."""
+    """Between two micro-batches of a step: for the framework alone, in exact and in local steps.
+
+    The last number says how often the GPU's queue has been emptied between two local steps.
+    """
     data = [{"x": torch.randn(3), "labels": torch.ones(3, dtype=torch.int64)} for _ in range(32)]
     step, results = hemiola.torch._exact_loader.ExactStep, []
     for scheme in None, "exact", "diloco":
@@ -565,7 +589,7 @@ def waits_under(framework):
                 assert run._stepper.engine.is_local == (scheme == "diloco")
                 run.finish()
         results.append(model.most_within_last_step())
-    return results
+    return [*results, model.drains[-4] - model.drains[-5]]
 
 
 def launches():

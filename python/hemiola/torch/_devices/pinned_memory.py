@@ -29,7 +29,7 @@ def _pages_of(vectors: Iterable[torch.Tensor]) -> list[_Pages]:
 
 
 class PinnedMemory:
-    """One node's sums and results, which `owner` keeps in place. Any thread may use it.
+    """Memory of the engine, which `owner` keeps in place. Any thread may use it.
 
     Pages are pinned when they are first needed, because those of frozen parameters take no memory.
     Without a `device`, or without CUDA, none are, which only makes the copies slower.
@@ -89,5 +89,5 @@ class PinnedMemory:
             torch.ones(1, device=self.device)
         self.device = None
         reason = torch.cuda.cudart().cudaGetErrorString(error)
-        warnings.warn("gradients travel to and from the GPU more slowly, because CUDA cannot pin "
+        warnings.warn("values travel to and from the GPU more slowly, because CUDA cannot pin "
                       f"their memory: {reason}", stacklevel=1)

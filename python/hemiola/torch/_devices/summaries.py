@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import queue
 import threading
+import time
 from collections.abc import Sequence
 
 import numpy as np
@@ -27,10 +28,11 @@ def checked_weight(weight: float) -> float:
 
 class _Pending:
     def __init__(self, summary: MicroBatchSummary, maxima: Sequence[Maxima], weight: Number,
-                 values: Sequence[Number]) -> None:
+                 values: Sequence[Number], of_model: Sequence[torch.device], began: float) -> None:
         devices = {value.device for value in (weight, *values, *(vector for _, vector in maxima))
-                   if isinstance(value, torch.Tensor) and not value.is_cpu}
+                   if isinstance(value, torch.Tensor) and not value.is_cpu}.union(of_model)
         self.summary = summary
+        self.began = began
         self.maxima = [(numbers, vector.to("cpu", non_blocking=True)) for numbers, vector in maxima]
         self.numbers = [value.to("cpu", non_blocking=True) if isinstance(value, torch.Tensor)
                         else value for value in (weight, *values)]
@@ -43,19 +45,26 @@ class Summaries:
     From `first_buffer` on, a tensor that is all zero counts as unused.
     """
 
-    def __init__(self, tensors: int, first_buffer: int) -> None:
+    def __init__(self, tensors: int, first_buffer: int, devices: Sequence[torch.device]) -> None:
+        self._devices = devices
         self._tensors = tensors
         self._first_buffer = first_buffer
         self._numbers = itertools.count()
+        self._launch_began = self._last_end = 0.0
         self._pending: dict[int, _Pending] = {}
         self._queue: queue.SimpleQueue[int | None] = queue.SimpleQueue()
         threading.Thread(target=self._serve, name="hemiola summaries", daemon=True).start()
+
+    def note_launch(self) -> None:
+        """The program begins to launch a micro-batch."""
+        self._launch_began = time.perf_counter()
 
     def begin(self, link: DeviceLink, maxima: Sequence[Maxima], weight: Number,
               values: Sequence[Number]) -> None:
         """Must precede each contribution through the link."""
         number = next(self._numbers)
-        self._pending[number] = _Pending(link.make_summary(number), maxima, weight, values)
+        self._pending[number] = _Pending(link.make_summary(number), maxima, weight, values,
+                                         self._devices, self._launch_began)
         self._queue.put(number)
 
     def complete(self, number: int) -> None:
@@ -71,7 +80,10 @@ class Summaries:
         of_buffers = largest[self._first_buffer:]
         of_buffers[of_buffers == 0] = -1
         weight, *values = map(float, pending.numbers)
-        pending.summary.set(checked_weight(weight), values, largest)
+        now = time.perf_counter()
+        pending.summary.set(checked_weight(weight), values, largest,
+                            now - max(pending.began, self._last_end))
+        self._last_end = now
         self._pending.pop(number, None)
 
     def close(self) -> None:

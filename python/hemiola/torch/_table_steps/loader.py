@@ -19,10 +19,9 @@ import torch
 from ..._base.errors import error_with_code
 from ..._core import Error
 from .._devices.summaries import checked_weight
-from .._devices.transfers import numbers
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
-from .._loader import Loader, LoaderOptions, Pass, Step
+from .._loader import Loader, LoaderOptions, OwnTotals, Pass, Step
 from .._refusals import check_indexed_dataset
 from .._replica import Replica
 from .._run import Run
@@ -153,8 +152,9 @@ class TableLoader(Loader):
         yield from loaded
 
     def _end_step(self, step: _TableStep) -> None:
-        run = self._training.run
-        if not np.isfinite(self._training.replica.values).all():
+        run, replica = self._training.run, self._training.replica
+        # The engine checks mirrors when it has asked for them.
+        if not replica.is_mirrored and not np.isfinite(replica.values).all():
             raise error_with_code("training diverged: a dense parameter or a buffer is NaN or "
                                   "infinite; lower the learning rate, or look for extreme values "
                                   "in the data", "diverged")
@@ -202,7 +202,7 @@ class _TableStep(Step):
     def _micro_batches(self) -> Iterator[Any]:
         tables, data, share = self._training.tables, self._data, self._share
         gradients = MeanGradients(list(self._training.replica.parameters.values()))
-        sums: list[float] = []
+        totals = OwnTotals()
         for index, batch in enumerate(self._batches):
             self.micro_batch, self._values = index, []
             self._weight = len(data.micro_batch(share, index))
@@ -214,13 +214,10 @@ class _TableStep(Step):
             weight = checked_weight(float(self._weight))
             tables.end_micro_batch(weight)
             gradients.take(weight)
-            self.total_weight += weight
-            if weight > 0:  # a mean over nothing is NaN
-                sums = [total + weight * value for total, value
-                        in itertools.zip_longest(sums, numbers(self._values), fillvalue=0.0)]
-        if self.total_weight > 0:
+            totals.add(weight, self._values)
+        if totals.result().weight > 0:
+            self._totals = totals.result
             self.has_trained = tables.has_gradients or gradients.exist
             with _naming_divergence(self._training.run):
                 tables.push(share.fraction / self.total_weight)
             gradients.assign()
-            self.means = tuple(total / self.total_weight for total in sums)

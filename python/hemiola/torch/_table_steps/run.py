@@ -1,7 +1,6 @@
 """The Run of a model with embeddings, under a scheme of the parameter server."""
 
 from collections.abc import Generator, Sequence
-from contextlib import closing
 from typing import Any
 
 import torch
@@ -15,7 +14,6 @@ from .._loader import Loader, LoaderOptions
 from .._run import Run
 from . import progress
 from .loader import TableLoader, Training
-from .mirrors import Mirrors
 from .node_state import NodeState
 
 
@@ -24,7 +22,7 @@ class TableRun(Run):
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any], seed: int, **options: Any) -> None:
-        dense = replica.Replica(model)
+        dense = self._dense = replica.Replica(model)
         for name, parameter in dense.parameters.items():
             if parameter.dtype != torch.float32:
                 raise Error(f"the parameter '{name}' is {parameter.dtype}, but under a scheme a "
@@ -41,7 +39,7 @@ class TableRun(Run):
                                       progress.schedules_of(objects))
             if dense.tensors:
                 dense.copy_tensors_in()
-                self.replica(replica.NAME, dense.values, dense.statistics)
+                self._replica(replica.NAME, dense.averaged_values())
             self._require_same(node_state.frozen.fingerprints())
             self._describe(facts=dense.facts())
             self._engine.call("state", "torch_state", node_state.save, node_state.load)
@@ -49,10 +47,6 @@ class TableRun(Run):
             self._engine.close(error)
             raise
         dense.move_tensors_in()
-        self._mirrors = Mirrors(dense) if dense.mirrors else None
-        if self._mirrors:
-            call = self._mirrors.around(self._engine.call)
-            self._engine.call = call  # type: ignore[method-assign]
         connect(model, tables)
 
     @property
@@ -66,15 +60,8 @@ class TableRun(Run):
                         "over a loader, where each node takes its own steps; do it after the pass")
         return super().shard(*arguments, **options)
 
-    def _epochs(self, count: int | None) -> Generator[int]:
-        with closing(super()._epochs(count)) as epochs:
-            for epoch in epochs:
-                try:
-                    yield epoch
-                except GeneratorExit:  # the engine copies the replica at a `break`
-                    if self._mirrors:
-                        self._mirrors.merge()
-                    raise
-
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         return TableLoader(self._training, dataset, options)
+
+    def _release(self) -> None:
+        self._dense.close()
