@@ -4,12 +4,12 @@ The engine adds vectors. So the nodes keep a list of the names that all of them 
 in the snapshot, and exchange a new name before they add its values.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
-from ..torch._devices.transfers import numbers
+from ..torch._devices.transfers import numbers, numbers_later
 from .collectives import Collectives
 
 # A name, a sum of values, and their weight. During a step, the sum may be on a device.
@@ -20,6 +20,12 @@ def downloaded(terms: Sequence[Term]) -> list[Term]:
     """Returns the terms with numbers as their sums, after at most one wait."""
     return [(name, total, weight) for (name, _, weight), total
             in zip(terms, numbers([total for _, total, _ in terms]))]
+
+
+def downloaded_later(terms: Sequence[Term]) -> Callable[[], list[Term]]:
+    """Begins downloaded(), which the function completes. A step later that needs no wait."""
+    totals = numbers_later([total for _, total, _ in terms])
+    return lambda: [(name, total, weight) for (name, _, weight), total in zip(terms, totals())]
 
 
 class StepMetrics:

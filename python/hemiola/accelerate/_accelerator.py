@@ -45,7 +45,7 @@ class Accelerator(SingleWriter):
     """
 
     run: hemiola_torch.Run | None = None
-    _step_loss: float | None = None
+    _last_step: hemiola_torch.Step | None = None  # that is complete
     _knows_of_step_loss = False  # the script has read it, or has been told to
     _has_missed_batches = False  # other nodes have computed some
     _batches_of_step = 0  # that this node has computed
@@ -95,7 +95,7 @@ class Accelerator(SingleWriter):
         After a local step it covers only this node's micro-batches.
         """
         self._knows_of_step_loss = True
-        return self._step_loss
+        return self._last_step.loss if self._last_step is not None else None
 
     @property
     def steps_done(self) -> int:
@@ -145,7 +145,7 @@ class Accelerator(SingleWriter):
         self._batches_of_step += 1
         iterations.backward(loss, lambda: scaled.backward(**options))
         if iterations.is_complete:
-            self._step_loss = iterations.step.loss
+            self._last_step = iterations.step
             self._has_missed_batches |= self._batches_of_step < len(iterations.step)
             self._batches_of_step = 0
 

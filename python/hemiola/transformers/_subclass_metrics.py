@@ -14,7 +14,7 @@ import torch
 
 from .._frameworks import check_version
 from .._frameworks.collectives import Collectives
-from .._frameworks.named_sums import StepMetrics, Term, downloaded, sum_tallies
+from .._frameworks.named_sums import StepMetrics, Term, downloaded, downloaded_later, sum_tallies
 from ..torch._devices.transfers import float_or_double
 
 
@@ -88,6 +88,7 @@ class SubclassMetrics:
         self.step = StepMetrics(self._attributes.names)
         self._totals: dict[Any, tuple[float, float]] = {}
         self._tally: dict[Any, np.ndarray] = defaultdict(partial(np.zeros, 2))
+        self._last_terms = downloaded_later([])  # not yet in the tally
 
     def capture(self, compute: Callable[[], Any]) -> tuple[Any, list[Term]]:
         """Returns the result and the metrics of work that only this node does."""
@@ -112,10 +113,12 @@ class SubclassMetrics:
                 self._totals[name] = earlier_total + total, earlier_count + count
 
     def add_to_tally(self, terms: Sequence[Term]) -> None:
-        for name, *sums in downloaded(terms):
+        for name, *sums in self._last_terms():
             self._tally[name] += sums
+        self._last_terms = downloaded_later(terms)
 
     def add_up_tallies(self, collectives: Collectives) -> None:
+        self.add_to_tally([])
         sums = sum_tallies(self._tally, self.step.known, collectives)
         self._tally.clear()
         self.add((name, total, count) for name, (total, count) in sums.items())

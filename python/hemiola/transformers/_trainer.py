@@ -217,6 +217,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                     device: torch.device) -> tuple[list[Any], None]:
         """Returns the placeholders: None for all micro-batches but the last, then the step."""
         self._loop.begin()
+        self._tr_loss = self._tr_loss.cpu()  # saving it before every step would wait for a device
         epoch, index = self._position
         self._position = (epoch, index + 1)
         return [None] * (count - 1) + [self._loop.take(epoch, index)], None
@@ -224,7 +225,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _compute_step(self, model: torch.nn.Module, step: hemiola_torch.Step | None,
                       num_items_in_batch: None) -> torch.Tensor:
         if step is None:
-            return torch.zeros((), device=self.args.device)
+            return torch.zeros_like(self._tr_loss)
         if self._loop.data_of(self._position[0]).is_last(step.index):
             self.control.should_epoch_stop = True  # Trainer does not know a stream's length
         if not model.training:  # each micro-batch calls it too, and it visits every module
@@ -239,14 +240,14 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         if self._loop.is_local:
             self._subclass_metrics.add_to_tally(terms)
             self._steps_in_tally += 1
-            return torch.zeros((), device=self.args.device)
+            return torch.zeros_like(self._tr_loss)
         loss, *means = step.means
         operations, tokens, *sums = (mean * step.total_weight for mean in means)
         self.current_flos += float(round(operations))
         self.state.num_input_tokens_seen += round(tokens)
         metrics = self._subclass_metrics
         metrics.add(metrics.step.of_step(sums, len(step), self._collectives))
-        return torch.full((), loss, device=self.args.device)
+        return torch.full_like(self._tr_loss, loss)
 
     def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
                              inputs: Any) -> list[Term]:

@@ -104,6 +104,13 @@ def numbers(values: Sequence[Any]) -> list[Any]:
         vector.tolist() for vector in download([torch.stack(group) for group in groups])])
 
 
+def numbers_later(values: Sequence[Any]) -> Callable[[], list[Any]]:
+    """Begins numbers(). The function returns them, and waits for no kernel that came later."""
+    vectors = [download_later(torch.stack([values[at] for at in group]))
+               for group in _groups(values)]
+    return lambda: _replace_groups(values, lambda _: [vector().tolist() for vector in vectors])
+
+
 def float_or_double(value: Any) -> Any:
     """Returns float(value), unless that would wait. A tensor of float64 then stands for it."""
     if isinstance(value, torch.Tensor):
