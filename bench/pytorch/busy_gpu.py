@@ -2,12 +2,13 @@
 """For which share of the time does a GPU compute? It needs no GPU, but PyTorch's CUDA build.
 
     python bench/pytorch/busy_gpu.py [MODEL ...] [ROW ...] [KEY=VALUE ...] [--steps N]
-    python bench/pytorch/busy_gpu.py gpt2 two_nodes scheme=diloco sync.warm_start=0
+    python bench/pytorch/busy_gpu.py gpt2 two_nodes compress='quantise(8)'
 
 The jobs run on the fake CUDA runtime (python/tests/device/fake_cuda.py). A model is a list of
 tensors and two assumed times for a micro-batch: the GPU's, and the host's for launching it. A step
 has eight micro-batches for each node. Hemiola's host code is real and its copies take the time of
 the bus, but its kernels take none, so a real GPU will differ. real_gpu.py measures one.
+The figure is that of the median step. Under diloco it is that of the mean, over three rounds.
 
 A KEY with a dot is a setting, and any other is an option of join(). The budgets hold without them.
 """
@@ -76,6 +77,7 @@ class Row(NamedTuple):
     nodes: int
     options: dict[str, str]
     budgets: dict[str, str]  # by model
+    steps_in_round: int = 1
 
 
 ROWS = {
@@ -83,13 +85,18 @@ ROWS = {
     "alone": Row("hemiola", 1, {}, {"gpt2": ">=97", "resnet50": ">=95", "lora": ">=98"}),
     "quantised": Row("hemiola", 1, {"compress": "quantise(8)"}, {"gpt2": ">=85", "lora": ">=95"}),
     "two_nodes": Row("hemiola", 2, {}, {"gpt2": ">=80", "resnet50": ">=90", "lora": ">=96"}),
+    "diloco": Row("hemiola", 2, {"scheme": "diloco(30)", "sync.warm_start": "0"}, {"gpt2": ">=92"},
+                  steps_in_round=30),
+    "gossip": Row("hemiola", 2, {"scheme": "gossip"}, {"lora": ">=95"}),
+    "backup_workers": Row("hemiola", 2, {"scheme": "backup_workers"}, {"lora": ">=92"}),
     "stock_trainer": Row("stock_trainer", 1, {}, {}),
     "trainer": Row("trainer", 1, {}, {})}
 
 
-def run_job(model: str, row: Row, steps: int, options: dict[str, str]) -> list[dict[str, float]]:
+def run_job(model: str, row: Row, warm_up: int, steps: int,
+            options: dict[str, str]) -> list[dict[str, float]]:
     """Returns what each step after the warm-up has cost each node."""
-    job = {"model": model, "loop": row.loop, "nodes": row.nodes, "steps": WARM_UP_STEPS + steps,
+    job = {"model": model, "loop": row.loop, "nodes": row.nodes, "steps": warm_up + steps,
            "options": row.options | options}
     launcher = [sys.executable, "-m", "hemiola", "run", "-n", "gpu", "cluster.admit=all"]
     command = [*(launcher if row.nodes > 1 else []), sys.executable,
@@ -105,18 +112,23 @@ def run_job(model: str, row: Row, steps: int, options: dict[str, str]) -> list[d
         if "warning" in line.lower():
             print(line, file=sys.stderr)
     return [{name: after[name] - before[name] for name in after}
-            for ends in nodes for before, after in itertools.pairwise(ends[WARM_UP_STEPS - 1:])]
+            for ends in nodes for before, after in itertools.pairwise(ends[warm_up - 1:])]
 
 
 def measure(report: Report, model: str, row: str, steps: int, options: dict[str, str]) -> None:
-    costs = run_job(model, ROWS[row], steps, options)
+    has_rounds = ROWS[row].steps_in_round > 1
+    warm_up = WARM_UP_STEPS
+    if has_rounds:  # so that whole rounds are measured, from the middle of an interval on
+        warm_up, steps = ROWS[row].steps_in_round // 2, 3 * ROWS[row].steps_in_round
+    costs = run_job(model, ROWS[row], warm_up, steps, options)
     ms = [cost["ms"] for cost in costs]
     means = {name: statistics.mean(cost[name] for cost in costs)
              for name in ("micro_batches", *COUNTERS)}
     report.log(f"{model}, {row}: a step takes {statistics.median(ms):.0f} ms (mean "
                f"{statistics.mean(ms):.0f}, {min(ms):.0f} to {max(ms):.0f}); for each node, "
                + ", ".join(f"{name} {mean:.4g}" for name, mean in means.items()))
-    share = 100 * MICRO_BATCHES * MODELS[model].device_ms / statistics.median(ms)
+    step_ms = statistics.mean(ms) if has_rounds else statistics.median(ms)
+    share = 100 * MICRO_BATCHES * MODELS[model].device_ms / step_ms
     report.result(f"busy_{model}_{row}", share, "%", ROWS[row].budgets.get(model, "-"))
 
 
