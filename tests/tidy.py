@@ -107,6 +107,8 @@ EXCEPTIONS = {
     "hemiola/average/groups/trade.cc":
         "a part of GroupController: tests/averaging/average_groups_test.cc",
     "hemiola/average/leaver.cc": "tested in mean_at_start_test.cc",
+    "hemiola/average/replicas/model_link.cc":
+        "tested in a job: tests/averaging/average_borrowed_test.cc",
     "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
     "hemiola/average/replicas/strategy.cc":
         "tested in a job: tests/averaging/average_mean_test.cc",
