@@ -173,9 +173,11 @@ void AverageStateMachine::on_step(StepCall& call, Instant now, Outbox& out) {
   if (call.needs_rows) return out.complete(call);
   state.step = &call;
   call.delay = state.changes;
-  if (state.is_collected && replicas_.of(worker).can_be_lent() &&
-      strategy_->works_in_background() && delay == DelayRule{} &&
-      state.offered_changes == state.changes) {
+  // If the model has got all changes of others as updates, nothing has to go back to it now.
+  const bool defers_collection = replicas_.of(worker).can_be_lent() &&
+                                 strategy_->works_in_background() && delay == DelayRule{} &&
+                                 state.offered_changes == state.changes;
+  if (state.is_collected && defers_collection) {
     state.is_uncollected.assign(replica_group_.chunks(), true);
   } else if (state.is_collected) {
     replicas_.of(worker).collect_changes(strategy_->step_weight(worker) *
@@ -272,6 +274,7 @@ void AverageStateMachine::end_pass(Outbox& out) {
     ReplicaGroup::State& state = replica_group_.state(w);
     if (!replicas_.shared()) replicas_.of(w).update_rows();
     state.changes = state.offered_changes = 0;  // the next step begins after all exchanges
+    state.idle->has_changed_rows = strategy_->has_changed_idle_values(w);
     out.complete(*std::exchange(state.idle, nullptr));
   }
 }

@@ -66,7 +66,7 @@ class Worker {
   ProgramModel program{model.borrowed, variables};
   StateComparison state_comparison;
   Arrivals arrivals{position, program, model.borrowed, state_comparison};
-  LocalSteps local{records};
+  LocalSteps local{records, meter};
 
   CheckpointWriter checkpoints{config, declared, position, records, model.borrowed, program};
   ResultWriter results{config,  declared,       variables,   position,

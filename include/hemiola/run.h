@@ -97,7 +97,7 @@ class Run {
   void replica(const std::string& name, std::span<float> values, size_t statistics = 0) {
     replica(name, AveragedValues{values, statistics});
   }
-  // The same for a model that is kept elsewhere, such as on a GPU.
+  // The same for a model that is kept elsewhere, such as on a GPU. `values` must be filled.
   void replica(const std::string& name, const AveragedValues& memory);
   // Declares a model for exact steps (exact_steps.h), which its tables then take too. Such a
   // program has no replicas and no hooks.

@@ -207,7 +207,7 @@ class Program {
     is_counted_ = true;
     const auto end_step = [&] {
       const uint64_t examples = trial_.examples_of ? trial_.examples_of(worker_) : 1;
-      job_.result.delays[worker_.value].add(link_.step(post_, examples));
+      job_.result.delays[worker_.value].add(*link_.step(post_, examples));
     };
     const bool is_hidden = trial_.is_hidden_in_call && trial_.is_hidden_in_call(worker_, step);
     is_hidden ? guarded(true, end_step) : end_step();

@@ -289,6 +289,17 @@ TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
   EXPECT_GT(tally.joins, all_seeds.size() / 2);
 }
 
+// With one micro-batch in a node's share, the program waits for it only when the step has ended.
+TEST(LocalStepFaults, A_device_that_hangs_costs_only_its_node) {
+  Tally tally;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    const Training training{.steps_per_epoch = 14, .micro_batches = 3, .scheme = "backup_workers"};
+    FaultyJob job(seed, Sabotage::none, false, training);
+    EXPECT_EQ(job.with_hung_device().run({}, tally), "") << seed;
+  }
+  EXPECT_GE(tally.finished, 18u);
+}
+
 // Half of the jobs suffer the random faults of single nodes. The others lose a whole machine, which
 // then comes back.
 TEST(LocalStepFaults, So_they_do_on_machines_with_several_nodes) {

@@ -52,6 +52,7 @@ struct LendCall : AverageCall {
 // when all workers of the job are idle and no message between them is in flight.
 struct IdleCall : AverageCall {
   IdleCall() : AverageCall(AverageOp::idle) {}
+  bool has_changed_rows = false;  // out
 };
 
 // All workers call this after a pass. Completes when ReplicaSet::mean() holds the exact mean. The

@@ -2,13 +2,14 @@
 
 namespace hemiola {
 
-uint32_t ModelLink::step(const Port& port, uint64_t examples) {
+std::optional<uint32_t> ModelLink::step(const Port& port, uint64_t examples, bool may_copy) {
   StepCall first;
   first.examples = examples;
   first.has_rows = !copies_.from_model;
   port(first);
   add(first.updates);
   if (!first.needs_rows) return first.delay;
+  if (!may_copy) return std::nullopt;
 
   fill_rows(port);
   StepCall second;
@@ -28,7 +29,7 @@ void ModelLink::idle(const Port& port) {
   fill_rows(port);
   IdleCall call;
   port(call);
-  if (copies_.to_model) copies_.to_model();
+  if (copies_.to_model && call.has_changed_rows) copies_.to_model();
 }
 
 void ModelLink::take_back(const Port& port) {

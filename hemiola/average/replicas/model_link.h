@@ -12,6 +12,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -31,8 +32,8 @@ class ModelLink {
   ModelLink() = default;  // the rows are the model
   explicit ModelLink(Copies copies) : copies_(std::move(copies)) {}
 
-  // Makes the StepCall, and returns its delay.
-  uint32_t step(const Port& port, uint64_t examples);
+  // Makes the StepCall, and returns its delay. Returns nothing if that takes a copy, but may not.
+  std::optional<uint32_t> step(const Port& port, uint64_t examples, bool may_copy = true);
   // Makes the IdleCall. The rows then stay with the worker until its next step.
   void idle(const Port& port);
   void take_back(const Port& port);

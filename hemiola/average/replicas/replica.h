@@ -5,7 +5,7 @@
 // *Borrowed* rows are arrays of the user's program, which may use them whenever it is not in a
 // call, even during a membership change, unless it has lent them (model_link.h).
 //
-// Thread safety: the rows belong to the worker and everything else to the event loop.
+// Thread safety: the rows belong to the worker, unless lent, and all else to the event loop.
 // collect_changes() and update_rows() are called while the worker is blocked in a call.
 #pragma once
 

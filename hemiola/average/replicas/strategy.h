@@ -93,7 +93,7 @@ class ReplicaGroup {
     StepCall* step = nullptr;
     IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
-    bool is_collected = false;    // the values include the changes of the step just finished
+    bool is_collected = false;    // values() includes the changes of the step just finished
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;
@@ -131,6 +131,8 @@ class Strategy {
   virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
   // ReplicaGroup::is_lent() has changed. If it is false, the worker is about to overwrite its rows.
   virtual void rows_changed_hands(WorkerId) {}
+  // Is called when the worker's IdleCall ends.
+  virtual bool has_changed_idle_values(WorkerId) { return true; }
   // All workers of the job are idle; the next pass begins.
   virtual void all_idle() {}
   // Borrowed replicas have been replaced by their mean, while nothing was in flight.

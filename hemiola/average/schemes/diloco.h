@@ -38,6 +38,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "hemiola/average/replicas/machine_map.h"
@@ -54,6 +55,9 @@ class Diloco final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void rows_changed_hands(WorkerId worker) override;
+  bool has_changed_idle_values(WorkerId worker) override {
+    return std::exchange(member(worker).has_changed_values, false);
+  }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // The time that a round waits for slow workers is over. `tag` identifies the round.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;

@@ -92,16 +92,18 @@ ModelLink::Port BorrowedReplicas::port_of(WorkerGeneration& generation, Duration
   };
 }
 
-void BorrowedReplicas::step(WorkerGeneration& generation, uint64_t examples) {
+bool BorrowedReplicas::step(WorkerGeneration& generation, uint64_t examples, bool may_copy) {
   WorkerGeneration::Averaging& averaging = generation.averaging;
-  if (!are_in_use() || !averaging.is_running) return;
+  if (!are_in_use() || !averaging.is_running) return true;
   const AverageRule& rule = generation.node.borrowed_replicas->options().rule;
-  if (generation.place().workers() == 1 && !rule.has_outer_optimizer()) return;
+  if (generation.place().workers() == 1 && !rule.has_outer_optimizer()) return true;
   // A loop over blocks takes steps even if it only evaluates. Such steps must not start averaging
   // rounds, because momentum would move the model in them.
   has_changed_ = has_changed_ || declared_.exact_steps() || differ_from_mean();
-  if (!has_changed_) return;
-  averaging.delays.add(link_.step(port_of(generation, &averaging.waited), examples));
+  if (!has_changed_) return true;
+  const auto delay = link_.step(port_of(generation, &averaging.waited), examples, may_copy);
+  if (delay) averaging.delays.add(*delay);
+  return delay.has_value();
 }
 
 void BorrowedReplicas::end_exchanges(WorkerGeneration& generation) {

@@ -24,7 +24,7 @@ class BorrowedReplicas {
   bool are_in_use() const {
     return declared_.borrows_replicas() && (!declared_.exact_steps() || steps_are_local_);
   }
-  // REQUIRES: there has been no step since the last collective operation.
+  // REQUIRES: the array is not lent, as after a collective operation.
   bool differ_from_mean() const { return hash() != hash_after_mean_; }
   bool is_lent() const { return link_.is_lent(); }
   void take_back(WorkerGeneration& generation) { link_.take_back(port_of(generation)); }
@@ -40,7 +40,8 @@ class BorrowedReplicas {
 
   // For Run::replica(): calls average() if the scheme is suspended, and returns whether it was.
   bool resume_exchanges(WorkerGeneration& generation);
-  void step(WorkerGeneration& generation, uint64_t examples);
+  // Returns false, and does not count the step, if it needs the model and `may_copy` is false.
+  bool step(WorkerGeneration& generation, uint64_t examples, bool may_copy = true);
   // Collective, in this order. average() returns whether any replica has changed since the last
   // one.
   void end_exchanges(WorkerGeneration& generation);

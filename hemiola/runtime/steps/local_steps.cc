@@ -27,23 +27,29 @@ std::optional<uint32_t> LocalSteps::next(std::vector<UpcomingMicroBatch>& upcomi
   return index;
 }
 
-void LocalSteps::add(const Contribution& contribution) {
+void LocalSteps::add(uint64_t step, uint32_t index, const Contribution& contribution) {
   auto summary = contribution.device ? contribution.device->summarise() : nullptr;
-  wait_for_device();
+  if (is_on_device()) add_summary();
   ++outcome_.micro_batches;
   outcome_.totals.examples = open_.examples += contribution.examples;
-  on_device_ = std::move(summary);
-  examples_on_device_ = contribution.examples;
-  if (!on_device_) add_numbers(contribution.weight_in_mean(), contribution.values);
+  on_device_ = {std::move(summary), step, index, contribution.examples};
+  if (!is_on_device()) return add_numbers(contribution.weight_in_mean(), contribution.values);
+  if (meter_.is_slowed_down()) add_summary();  // the delay is a multiple of its time
 }
 
 void LocalSteps::wait_for_device() {
-  if (!on_device_) return;
-  on_device_->wait();
-  const auto summary = std::exchange(on_device_, nullptr);
-  const MicroBatchSummary::Numbers& numbers = *summary->poll();
+  if (!is_on_device()) return;
+  meter_.begin_work(WorkNote::Kind::micro_batch, on_device_.step, on_device_.index);
+  add_summary();
+  meter_.end_work();
+}
+
+void LocalSteps::add_summary() {
+  on_device_.summary->wait();
+  const OnDevice done = std::exchange(on_device_, {});
+  const MicroBatchSummary::Numbers& numbers = *done.summary->poll();
   device_seconds_ = numbers.seconds;
-  add_numbers(numbers.weight < 0 ? static_cast<double>(examples_on_device_) : numbers.weight,
+  add_numbers(numbers.weight < 0 ? static_cast<double>(done.examples) : numbers.weight,
               numbers.values);
   if (std::exchange(has_open_ended_, false)) close_step();
 }
@@ -57,8 +63,8 @@ void LocalSteps::add_numbers(double weight, std::span<const double> values) {
 steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   if (outcome_.micro_batches > 0) {
     trained_ = open_.examples;
-    has_open_ended_ = on_device_ != nullptr;
-    if (!on_device_) close_step();
+    has_open_ended_ = is_on_device();
+    if (!has_open_ended_) close_step();
   }
   outcome_.totals.values = closed_ ? closed_->values : last.totals.values;
   return std::move(outcome_);

@@ -16,17 +16,20 @@
 #include "hemiola/device_sum.h"
 #include "hemiola/exact_steps.h"
 #include "hemiola/runtime/position/epoch_records.h"
+#include "hemiola/runtime/worker/metered_worker.h"
 #include "hemiola/steps/calls.h"
 
 namespace hemiola::runtime {
 
 class LocalSteps {
  public:
-  explicit LocalSteps(EpochRecords& records) : records_(records) {}
+  LocalSteps(EpochRecords& records, MeteredWorker& meter) : records_(records), meter_(meter) {}
 
   void begin(const steps::TakeShare& call, Instant now);
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
-  void add(const Contribution& contribution);
+  void add(uint64_t step, uint32_t index, const Contribution& contribution);
+  bool is_on_device() const { return on_device_.summary != nullptr; }
+  // The wait counts as the micro-batch, so that a device that hangs shows as one that does.
   void wait_for_device();
   // The outcome has the latest values that are known, which may be those of the `last` step.
   steps::StepOutcome end(const steps::StepOutcome& last);
@@ -40,24 +43,30 @@ class LocalSteps {
   // See LocalStepBegun::micro_batch_seconds.
   double take_measurement() { return std::exchange(measured_, 0); }
 
-  std::span<const double> tally() { return wait_for_device(), tally_; }
+  std::span<const double> tally() const { return tally_; }  // after wait_for_device()
   void apply_tally(std::span<const double> sums);
 
  private:
   enum TallyEntry { kExamples, kExamplesWithLoss, kLossTimesExamples, kNonFiniteLosses, kEntries };
 
+  struct OnDevice {
+    std::shared_ptr<MicroBatchSummary> summary;
+    uint64_t step = 0, index = 0, examples = 0;
+  };
+
+  void add_summary();
   void add_numbers(double weight, std::span<const double> values);
   void close_step();
 
   EpochRecords& records_;
+  MeteredWorker& meter_;
   steps::Share left_, next_share_;
   uint32_t share_size_ = 0;
   Instant began_;
   double measured_ = 0;
   double device_seconds_ = 0;   // of the latest micro-batch that a device has finished
   steps::StepOutcome outcome_;  // of the current step; its totals have only the examples
-  std::shared_ptr<MicroBatchSummary> on_device_;
-  uint64_t examples_on_device_ = 0;
+  OnDevice on_device_;
   StepTotals open_;  // weighted sums of the step of the latest micro-batch
   bool has_open_ended_ = false;
   std::optional<StepTotals> closed_;  // the means of the latest complete step with micro-batches

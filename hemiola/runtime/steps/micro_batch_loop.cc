@@ -131,8 +131,7 @@ bool MicroBatchLoop::contribute(const Contribution& contribution) {
     return contribute_exact({index, contribution, std::move(rows),
                              contribution.device ? contribution.device->summarise() : nullptr});
   }
-  local_.add(contribution);
-  if (meter_.is_slowed_down()) local_.wait_for_device();  // the delay is a multiple of its time
+  local_.add(model_.steps_done(), index, contribution);
   meter_.end_work();
   slot_.try_once(
       [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },

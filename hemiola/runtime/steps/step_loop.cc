@@ -83,19 +83,24 @@ std::optional<uint64_t> StepLoop::next(const void* handle) {
   }
   ++loop_.step;
   mark();
+  std::optional<uint64_t> examples;  // that the scheme has yet to count
   const auto attempt = [&](WorkerGeneration& generation) {
     watch_exact_tables(generation);
     display_.after_step(generation, loop_, model_.steps_done(), model_.last_step(),
                         model_.is_local() ? local_.micro_batches_of_step() : 0);
-    const auto examples = local_.take_trained_examples();
-    if (examples && !has_averaged) {
+    if (const auto trained = local_.take_trained_examples(); trained && !has_averaged) {
       local_.measure(busy_time(generation));
-      replicas_.step(generation, *examples);
+      if (!replicas_.step(generation, *trained, !local_.is_on_device())) examples = trained;
     }
     if (model_.is_local() && loop_.step < loop_.count)
       boundaries_.checkpoint_local_steps(generation);
   };
   if (has_stepped) slot_.try_once(attempt, boundaries_.save_alone);
+  if (examples) {
+    local_.wait_for_device();  // outside of an attempt, so that the membership can change
+    slot_.try_once([&](WorkerGeneration& generation) { replicas_.step(generation, *examples); },
+                   boundaries_.save_alone);
+  }
   // The program expects the averaged model after a loop of local steps.
   return begin_step((has_stepped && model_.last_step().pause) ||
                     (model_.is_local() && (has_averaged || loop_.step == loop_.count)));

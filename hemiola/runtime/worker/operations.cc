@@ -38,6 +38,7 @@ void Operations::fail_unless_like_leader(WorkerGeneration& generation,
 std::optional<PassTotals> Operations::begin(WorkerGeneration& generation) {
   if (generation.has_missed_result()) return advance(generation.log().last_totals());
   generation.finish_if_concluded();
+  local_.wait_for_device();
   model_.borrowed.resume_exchanges(generation);
   arrivals_.meet(generation);
   return std::nullopt;
@@ -91,6 +92,7 @@ std::vector<double> Operations::run(const Call& call) {
   std::string text = call.name + call.arguments;
   if (position_.epoch()) text += fmt::format(" in a loop of {} epochs", position_.epoch()->count);
   std::optional<PassTotals> totals;
+  local_.wait_for_device();
   if (call.averages) arrivals_.compare_models_next();
   const auto attempt = [&](WorkerGeneration& generation) {
     generation.meter.work.set_in_collective(true);

@@ -112,14 +112,17 @@ class MeanGradients:
         self.assign()
 
     def take(self, weight: Number) -> None:
-        """Moves `.grad` into the mean. The weight of a sparse gradient must not be a tensor."""
+        """Moves `.grad` into the mean. It waits for a weight only if a gradient is sparse."""
         gradients = [parameter.grad for parameter in self._parameters]
         for parameter in self._parameters:
             parameter.grad = None
+        if isinstance(weight, torch.Tensor):
+            is_sparse = any(one is not None and one.is_sparse for one in gradients)
+            weight = float(weight) if is_sparse else weight.float()
         self._weight = self._weight + weight
         fraction: Number
         if isinstance(weight, torch.Tensor):
-            fraction, is_empty = (weight / self._weight).float().nan_to_num(), weight == 0
+            fraction, is_empty = (weight / self._weight).nan_to_num(), weight == 0
             for gradient in gradients:  # that of a mean over nothing is NaN
                 if gradient is not None:
                     gradient.masked_fill_(is_empty.to(gradient.device), 0)
@@ -143,10 +146,10 @@ class MeanGradients:
         """Puts the mean into `.grad`."""
         for parameter, mean, sparse in zip(self._parameters, self._dense, self._sparse):
             if sparse:
+                total = float(self._weight)
                 rows = torch.sparse_coo_tensor(
                     torch.cat([gradient._indices() for gradient, _ in sparse], dim=1),
-                    torch.cat([gradient._values() * (weight / self._weight)
-                               for gradient, weight in sparse]),
+                    torch.cat([gradient._values() * (weight / total) for gradient, weight in sparse]),
                     parameter.shape, check_invariants=False)
                 mean = rows if mean is None else mean + rows
             parameter.grad = mean

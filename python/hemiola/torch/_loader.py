@@ -202,7 +202,10 @@ class Totals(NamedTuple):
 
 
 class OwnTotals:
-    """The totals of this node's micro-batches in a step. Only result() waits for a device."""
+    """The totals of this node's micro-batches in a step. Only result() waits for a device.
+
+    The engine has them too, but only until the next step, and a program may read them later.
+    """
 
     def __init__(self) -> None:
         self._micro_batches: list[list[Number]] = []
@@ -279,7 +282,8 @@ class Step(abc.ABC):
     def weight(self, weight: SupportsFloat) -> None:
         """Sets the current micro-batch's weight in the mean. The default is its number of examples.
 
-        If the loss is a mean over tokens, pass the number of these tokens.
+        If the loss is a mean over tokens, pass the number of these tokens. If all weights of a step
+        are 0, `.grad` is None, except that weights on a GPU give a local step zeros instead.
         """
         self._require_micro_batch("weight")
         given = _without_waiting(weight)

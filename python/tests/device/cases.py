@@ -516,6 +516,17 @@ def test_local_steps_weigh_by_a_tensor_as_on_the_cpu_and_skip_what_weighs_nothin
     torch.testing.assert_close(results_on(DEVICE), results_on("cpu"), check_device=False)
 
 
+@pytest.mark.parametrize("sparse", [False, True])
+def test_local_steps_take_large_weights_in_float16_also_for_a_sparse_gradient(sparse):
+    model = nn.ParameterList([torch.zeros(2, 1)]).to(DEVICE)
+    with join(model, scheme="gossip") as run:
+        for step in run.loader(range(2), 2, 1):
+            for row in step:
+                nn.functional.embedding(row.to(DEVICE), model[0], sparse=sparse).sum().backward()
+                step.weight(torch.tensor(40_000, dtype=torch.float16, device=DEVICE))
+            assert model[0].grad.cpu().to_dense().tolist() == [[0.5], [0.5]]
+
+
 def test_a_local_step_without_an_exchange_copies_nothing_and_leaves_the_gpu_busy():
     model = nn.Sequential(nn.Linear(64, 64), nn.BatchNorm1d(64)).to(DEVICE)
     optimizer, x = torch.optim.SGD(model.parameters()), torch.randn(8, 64).to(DEVICE)
