@@ -149,7 +149,8 @@ class MeanGradients:
                 total = float(self._weight)
                 rows = torch.sparse_coo_tensor(
                     torch.cat([gradient._indices() for gradient, _ in sparse], dim=1),
-                    torch.cat([gradient._values() * (weight / total) for gradient, weight in sparse]),
+                    torch.cat([gradient._values() * (weight / total)
+                               for gradient, weight in sparse]),
                     parameter.shape, check_invariants=False)
                 mean = rows if mean is None else mean + rows
             parameter.grad = mean
