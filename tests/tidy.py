@@ -106,6 +106,7 @@ EXCEPTIONS = {
         "needs its controller: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/trade.cc":
         "a part of GroupController: tests/averaging/average_groups_test.cc",
+    "hemiola/agent/python_hook.cc": "tested in a job: python/tests/unchanged_test.py",
     "hemiola/average/leaver.cc": "tested in mean_at_start_test.cc",
     "hemiola/average/replicas/model_link.cc":
         "tested in a job: tests/averaging/average_borrowed_test.cc",

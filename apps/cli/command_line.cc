@@ -25,7 +25,7 @@ namespace {
 
 // These are converted after CLI11 has parsed them, so that we control the error messages.
 struct RawArguments {
-  std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
+  std::optional<uint32_t> nodes, workers, min_nodes, max_nodes, like_gpus;
   std::optional<uint64_t> seed;
   std::string hosts, started_by;
   std::string stall, latency, jitter, bandwidth, cost;
@@ -471,6 +471,7 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
   override_with("cluster.min_nodes", raw.min_nodes);
   override_with("cluster.max_nodes", raw.max_nodes);
   override_with("job.seed", raw.seed);
+  override_with("job.like_gpus", raw.like_gpus);
   apply_fleet_options(command, raw);
   apply_faults(command.config.faults, raw);
   if (command.verb == Verb::sim) {
@@ -520,6 +521,10 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
       ->check(CLI::Range(0, 1024))
       ->type_name("N");
   add_gpus_per_node(*run, command);
+  run->add_option("--like-gpus", raw.like_gpus,
+                  "keep the batch that a Trainer or Lightning script has on N GPUs (job.like_gpus)")
+      ->check(CLI::Range(1, 100'000))
+      ->type_name("N");
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   add_out(*run, command, "runs/NAME/N, with the next run number N");

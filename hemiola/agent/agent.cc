@@ -15,6 +15,7 @@
 #include "hemiola/agent/local_ranks.h"
 #include "hemiola/agent/membership_server.h"
 #include "hemiola/agent/node_process.h"
+#include "hemiola/agent/python_hook.h"
 #include "hemiola/agent/unnamed_launcher.h"
 #include "hemiola/agent/uplink.h"
 #include "hemiola/agent/workspace.h"
@@ -564,6 +565,10 @@ class Agent {
       has_neighbours_ = options_.slots > 1 || (local_ranks_ && local_ranks_->are_shared());
     if (startup.user_program && (*has_neighbours_ || rank > 0 || options_.gpus_per_node > 0))
       command.prepare = [this, rank] { gpus_.confine(rank); };
+    if (startup.user_program) {
+      command.variables["PYTHONPATH"] = with_python_hook(folder_.path(), environment());
+      command.variables["HEMIOLA_IS_FIRST"] = startup.is_first_of_run() ? "1" : "0";
+    }
     if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
     if (!startup.thread_count.empty())
       command.variables[kThreadCountVariable] = thread_count(startup.thread_count);
@@ -633,15 +638,16 @@ class Agent {
     std::istringstream words(request.text);
     std::string verb, rest;
     uint32_t node = 0;
-    if (words >> verb && (verb == "link" || verb == "alone")) words >> node;
+    if (words >> verb && (verb == "link" || verb == "alone" || verb == "place")) words >> node;
     std::getline(words >> std::ws, rest, '\0');
     if (verb == "link") gateway_.open_link(std::move(request.asker), node, rest, now_);
     if (verb == "deliver") workspace_->deliver(rest, std::move(request.asker));
     if (verb == "follow") workspace_->follow(rest, std::move(request.asker));
     if (verb == "withdraw") workspace_->withdraw(rest);
     for (auto& [instance, child] : children_) {
-      if (verb == "alone" && child.state.running && child.state.node == node &&
-          child.process->refuses_descendant())
+      if (!child.state.running || child.state.node != node) continue;
+      if (verb == "place") child.process->give_place(request.asker.get());
+      if (verb == "alone" && child.process->refuses_descendant())
         send_on_control(request.asker.get(), "no", 2);
     }
     return true;

@@ -67,7 +67,7 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
   control_ = net::Fd(ends[0]);
-  net::Fd child_end(ends[1]);
+  place_ = net::Fd(ends[1]);
   // The size goes first, so that the process can tell without blocking whether a start-up message
   // is coming.
   const Bytes bytes = encode(startup);
@@ -79,7 +79,7 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
     throw Error("cannot start a node: there are too many processes; raise `ulimit -u`");
   }
   if (state_.pid < 0) throw_errno("start a node");
-  if (state_.pid == 0) exec_in_child(child_end.get(), parent, startup, command);
+  if (state_.pid == 0) exec_in_child(place_.get(), parent, startup, command);
   if (has_own_group_)
     ::setpgid(state_.pid, state_.pid);  // the child does it too, but may not have run yet
   state_.running = may_report_ = true;
@@ -90,8 +90,6 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
     errno = error;
     throw_errno("watch a node");
   }
-  child_end.reset();
-  // If this fails, the process has already ended, and update() will notice.
   send_on_control(control_.get(), bytes.data(), bytes.size());
 }
 
@@ -139,6 +137,7 @@ void NodeProcess::read_reports() {
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
     may_report_ = n > 0;
     if (n > 0) reports_.append({bytes, static_cast<size_t>(n)});
+    place_.reset();
   }
 }
 
@@ -168,6 +167,7 @@ void NodeProcess::record_end(int wait_status) {
   read_reports();
   may_report_ = false;
   control_.reset();
+  place_.reset();
   pidfd_.reset();
   state_.report.last_work = notes_.read();
 }
@@ -195,6 +195,13 @@ void NodeProcess::interrupt(int signal) {
 bool NodeProcess::refuses_descendant() {
   read_reports();
   return has_refused_descendant_ = may_have_peers_ && !reports_.so_far().joined;
+}
+
+void NodeProcess::give_place(int asker) {
+  read_reports();
+  if (!place_) return;
+  net::pass_socket(asker, {std::exchange(place_, {})});
+  net::pass_socket(asker, {net::Fd(::dup(notes_.fd()))});
 }
 
 void NodeProcess::kill() {

@@ -52,6 +52,8 @@ class NodeProcess {
   // job has only one node or this process has joined it. Otherwise an end without joining is a
   // failure.
   bool refuses_descendant();
+  // Passes the two descriptors of the node's place over a socket, to the first process that asks.
+  void give_place(int asker);
   // Kills the process and waits for it.
   void kill();
 
@@ -64,6 +66,7 @@ class NodeProcess {
 
   ProcessState state_;  // except for `suspended`, and what reports_ has
   net::Fd control_;     // carries the start-up message and requests out, and reports in
+  net::Fd place_;       // its other end, until a process has asked for it or has joined
   net::Fd pidfd_;
   NodeReports reports_;
   WorkNotes notes_;

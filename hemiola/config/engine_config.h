@@ -23,6 +23,13 @@ struct ConnectionOptions {
   net::Encryption encryption = net::Encryption::automatic;
 };
 
+// Settings that only a user's program has. Python reads them before it joins.
+struct ProgramOptions {
+  uint32_t like_gpus = 0;  // 0: not given
+  enum class Precision : uint8_t { automatic, fixed64, float32 } precision{};
+  std::string checkpoint_url;
+};
+
 struct EngineConfig {
   using Named = NamedSetting;
 
@@ -32,6 +39,7 @@ struct EngineConfig {
   ClusterOptions cluster{.survives_failures = true};
   ConnectionOptions connections;
   CheckpointOptions checkpoint;
+  ProgramOptions program;
 
   // The settings that the user has given explicitly, including the application's.
   std::vector<Named> named;

@@ -24,6 +24,28 @@ void declare_connections(Settings& s, ConnectionOptions& o) {
         "TLS between nodes; auto: on links that leave the machine");
 }
 
+void declare_program(Settings& s, ProgramOptions& o) {
+  s.add("job.like_gpus", o.like_gpus, "the number of GPUs for which the batch was chosen")
+      .from(1, 1e5)
+      .automatic();
+  using enum ProgramOptions::Precision;
+  s.add("sync.precision", o.precision,
+        {{"auto", automatic}, {"fixed64", fixed64}, {"float32", float32}},
+        "of the sums of exact steps");
+  s.add("checkpoint.url", o.checkpoint_url, "URL that gets a copy of each checkpoint");
+}
+
+// Settings are stored in summaries and checkpoints.
+void refuse_password_in(const std::string& url) {
+  const size_t at = url.find('@'), host = url.rfind("://", at);
+  if (at == url.npos || host == url.npos) return;
+  const std::string user = url.substr(host + 3, at - host - 3);
+  if (!user.contains(':') || user.contains('/')) return;
+  throw Error(
+      "`checkpoint.url` has a password, which the run's files would show; give it to the store in "
+      "each machine's environment instead");
+}
+
 // sync.copies does not count for a workload with partitions, whose default, rotate, has it too.
 bool asks_for_tables(const std::vector<NamedSetting>& named, const Workload& workload) {
   return std::ranges::any_of(named, [&](const NamedSetting& setting) {
@@ -85,7 +107,9 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
   EngineSettings engine;
   Settings all;
   engine.declare(all);
+  declare_program(all, engine.config_->program);
   engine.apply(given, all);
+  refuse_password_in(engine.config_->program.checkpoint_url);
   SyncOptions& sync = engine.config_->sync;
   // A program may also take exact steps under the default, so both allow the same settings.
   const bool is_exact = sync.scheme && sync.scheme->exact;

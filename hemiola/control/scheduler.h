@@ -8,8 +8,9 @@
 namespace hemiola {
 
 // Names the socket at which a node may ask its agent to "deliver", "follow" or "withdraw" a path
-// (agent/workspace.h), or for a link. A descendant of a node asks there whether it may train
-// "alone", and any answer is a refusal. A request ends when its sender stops sending.
+// (agent/workspace.h), or for a link. A Python process asks there for the node's "place". Another
+// descendant of a node asks whether it may train "alone", and any answer is a refusal. A request
+// ends when its sender stops sending.
 inline constexpr const char* kAgentVariable = "HEMIOLA_AGENT";
 inline constexpr const char* kNodeVariable = "HEMIOLA_NODE";
 // How many nodes the job had at its start.

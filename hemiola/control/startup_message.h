@@ -33,6 +33,11 @@ struct StartupMessage {
   uint32_t restarts = 0;
   std::string thread_count = {};  // for kThreadCountVariable; empty: it is left alone
 
+  // Whether this is the one process that may set up a program's output before it joins.
+  bool is_first_of_run() const {
+    return place.self == NodeId{0} && !place.joins_later && restarts == 0 && !flags.resume;
+  }
+
   auto fields() {
     return std::tie(settings, flags, place, nodes, user_program, restarts, thread_count);
   }

@@ -1,8 +1,11 @@
 #include "hemiola/control/user_command.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
+#include <sstream>
 
 #include "hemiola/unstable/core/hash.h"
 
@@ -19,13 +22,30 @@ bool is_python(const std::string& word) {
   return name.starts_with("python") && name.find_first_not_of("0123456789.", 6) == name.npos;
 }
 
+bool is_wrapper(const std::string& word) {
+  return std::ranges::contains(std::array{"uv", "uvx", "poetry", "pixi", "conda"},
+                               file_name_of(word));
+}
+
+bool is_shell(const std::string& word) {
+  return std::ranges::contains(std::array{"sh", "bash", "zsh"}, file_name_of(word));
+}
+
+// Whether the file that a shell would run begins with "#!".
+bool has_interpreter(const std::string& program) {
+  std::istringstream folders(program.contains('/') ? "." : environment()["PATH"]);
+  for (std::string folder; std::getline(folders, folder, ':');) {
+    if (std::ifstream file(std::filesystem::path(folder) / program); file)
+      return file.get() == '#' && file.get() == '!';
+  }
+  return false;
+}
+
 // Returns the script, the module after -m, or an empty string.
 std::string python_target(const std::vector<std::string>& command) {
   const std::string first = file_name_of(command[0]);
   if (is_script(first)) return first;
-  const bool is_wrapper_command = first == "uv" || first == "env" || first == "poetry" ||
-                                  first == "pixi" || first == "conda" || first == "nice";
-  if (!is_python(first) && !is_wrapper_command) return "";
+  if (!is_python(first) && !is_wrapper(first) && first != "env" && first != "nice") return "";
   bool in_python = false;
   for (auto word = command.begin(); word != command.end(); ++word) {
     if (is_script(*word)) return file_name_of(*word);
@@ -69,7 +89,8 @@ uint64_t hash_of_arguments(const std::vector<std::string>& command) {
 }
 
 bool runs_python(const std::vector<std::string>& command) {
-  return !python_target(command).empty();
+  return !python_target(command).empty() || is_wrapper(command[0]) || is_shell(command[0]) ||
+         has_interpreter(command[0]);
 }
 
 }  // namespace hemiola

@@ -24,7 +24,8 @@ std::string shell_words(const std::vector<std::string>& words);
 // These tell whether two machines run the same training. Folders in the arguments do not count.
 uint64_t hash_of_arguments(const std::vector<std::string>& command);
 
-// Whether the command runs a Python script, directly or through a tool such as `uv run`.
+// Whether the command may run Python: it names Python, or its program is a script, which may be a
+// console script such as `trl` or a shell script.
 bool runs_python(const std::vector<std::string>& command);
 
 // Rounding in PyTorch and NumPy depends on the number of threads, so Python processes get their

@@ -18,6 +18,10 @@ TEST(UserCommand, A_job_is_named_after_its_script_and_not_after_the_interpreter)
 TEST(UserCommand, Only_commands_that_start_Python_count_as_Python) {
   EXPECT_TRUE(runs_python({"python", "-c", "pass"}));
   EXPECT_TRUE(runs_python({"env", "A=1", "python3", "train.py"}));
+  EXPECT_TRUE(runs_python({"uv", "run", "trl", "sft"}));
+  EXPECT_TRUE(runs_python({"bash", "train.sh"}));
+  EXPECT_TRUE(runs_python({"ldd"}));  // a script on the PATH
+  EXPECT_FALSE(runs_python({"ls"}));
   EXPECT_FALSE(runs_python({"env", "A=1", "./mine"}));
   EXPECT_FALSE(runs_python({"./pythonic", "train.py"}));
 }

@@ -147,6 +147,7 @@ TEST_F(HostilePeer, It_chooses_no_path_but_may_change_other_settings) {
   EXPECT_TRUE(restrict_to(named, startup).empty());
 
   const std::vector<NamedSetting> paths = {{"checkpoint.dir", "/etc"},
+                                           {"checkpoint.url", "file:///etc"},
                                            {"job.name", "../.."},
                                            {"sync.topology", "file(/etc/shadow)"},
                                            {"data.cache", "/etc"},

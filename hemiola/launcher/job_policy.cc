@@ -13,7 +13,10 @@ namespace {
 // Nodes that have not met cannot remove a suspended one.
 constexpr Duration kMaxSuspensionBeforeBegin = seconds(3);
 constexpr Duration kJoinWarningTime = seconds(300);
-constexpr const char* kHowToJoin = "call join() or use Hemiola's adapter for your framework";
+constexpr const char* kHowToJoin =
+    "install Hemiola in the command's Python, where Trainer and Lightning then need no change; a "
+    "loop of your own needs `run = hemiola.torch.join(model, optimizer)` and `run.loader()`, and "
+    "one with Accelerate `from hemiola.accelerate import Accelerator` and `accelerator.epochs()`";
 
 bool reports_job_failure(const ProcessState& p) {
   return p.ending() == Ending::failed || p.ending() == Ending::unavailable;
@@ -334,6 +337,11 @@ JobPolicy::Result JobPolicy::result() const {
   if (success_ == Ending::stopped) return {kStoppedEarlyStatus};
   if (has_signalled_program_) return {128 + signal_};
   const bool none_joins = never_joined_ >= options_.nodes && !has_begun_ && !longest_start_;
+  if (none_joins && success_ != Ending::finished && nodes_.size() > 1) {
+    return {kFailedStatus,
+            {{ErrorCode::invalid_input,
+              "the command has run on each node separately, because it has not joined the job"}}};
+  }
   if (success_ == Ending::finished || none_joins) return {kDoneStatus};
   if (kills_all_ || (signal_ != 0 && !has_begun_)) return {kStoppedEarlyStatus};
   const char* reason = signal_ != 0 ? "the job has stopped, but no node could save its progress"

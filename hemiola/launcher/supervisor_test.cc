@@ -109,11 +109,11 @@ TEST_F(Supervise, A_reported_failure_decides_the_result_and_is_printed_once) {
   EXPECT_EQ(run_program("send failed; exit 0"), kRetryStatus);
 }
 
-TEST_F(Supervise, A_program_without_Hemiola_gets_no_rank_for_DDP_and_runs_to_its_end) {
+TEST_F(Supervise, A_program_without_Hemiola_gets_no_rank_for_DDP_and_fails_at_its_end) {
   EXPECT_EQ(run_program(R"(
     if [ $HEMIOLA_NODE = 1 ]; then await 0; sleep 0.3; fi
     echo $LOCAL_RANK $LOCAL_WORLD_SIZE $HEMIOLA_RESTARTS $WORLD_SIZE ${RANK-none} >$HEMIOLA_NODE)"),
-            0);
+            kFailedStatus);
   EXPECT_EQ(folder_.read("1"), "1 2 0 1 none\n");
   EXPECT_NE(printed_.find("has not joined the job"), std::string::npos) << printed_;
 }

@@ -43,6 +43,7 @@ StepMemory ExactSteps::pinnable_memory() { return worker_->program.pinnable_memo
 std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const {
   return worker_->micro_batches.upcoming();
 }
+bool ExactSteps::has_late_members() const { return worker_->arrivals.has_late_members(); }
 bool ExactSteps::is_local() const { return worker_->program.is_local(); }
 uint32_t ExactSteps::compressed_bits() const { return worker_->declared.exact_steps()->bits; }
 uint64_t ExactSteps::steps_done() const { return worker_->program.steps_done(); }

@@ -387,7 +387,8 @@ StepOutcome Coordinator::outcome_of_reports() const {
   StepOutcome outcome{.micro_batches = static_cast<uint32_t>(reports_.size()),
                       .largest = std::vector<Exponent>(options_.tensors.size(), kUnused),
                       .pause = cluster_.wants_pause() ||
-                               (barrier_.anyone_wants_pause() && !barrier_.has_late_members())};
+                               (barrier_.anyone_wants_pause() && !barrier_.has_late_members()),
+                      .had_late_members = barrier_.has_late_members()};
   StepTotals& totals = outcome.totals;
   for (const auto& [index, report] : reports_) {
     totals.examples += report.examples;

@@ -201,10 +201,13 @@ struct StepOutcome {
   std::vector<Exponent> largest;  // by tensor
   // All programs should wait for each other before the next step, to write a checkpoint or to stop.
   bool pause = false;
+  bool had_late_members = false;
 
-  auto fields() {
+  // What a checkpoint keeps.
+  auto lasting_fields() {
     return std::tie(micro_batches, totals.examples, totals.weight, totals.values, largest, pause);
   }
+  auto fields() { return std::tuple_cat(lasting_fields(), std::tie(had_late_members)); }
 };
 
 // Kind::sums_ready, node -> its neighbours (machine_sum.h).

@@ -242,6 +242,9 @@ class ExactSteps {
   // setting sync.warm_start gives their number as a fraction of the `count` of steps() (times the
   // number of epochs, inside Run::epochs()), and sync.warm_start_limit caps it.
   bool is_local() const;
+  // Whether a collective operation would now wait for a new node that is still catching up. All
+  // workers get the same answer after the same step, so they may leave one out together.
+  bool has_late_members() const;
   // To how many bits sync.compress rounds the contributions to exact steps, or 0 if it does not.
   uint32_t compressed_bits() const;
 

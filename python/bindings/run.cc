@@ -372,6 +372,7 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
       .def("loop_number", getter(&ExactSteps::loop_number))
       .def("is_audit", getter(&ExactSteps::is_audit))
       .def("is_local", getter(&ExactSteps::is_local))
+      .def("has_late_members", getter(&ExactSteps::has_late_members))
       .def("compressed_bits", getter(&ExactSteps::compressed_bits));
 }
 

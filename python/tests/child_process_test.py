@@ -1,6 +1,5 @@
-"""Commands that train in a child process, to which they do not pass their node's place."""
+"""Commands that train in a child process, to which they pass no descriptor."""
 
-import os
 import secrets
 import socket
 import subprocess
@@ -15,8 +14,7 @@ TRAIN = """
     import hemiola
     run = hemiola.join()
     for block in run.blocks(4, 1):
-        pass
-    open("trained", "a").close()
+        print(block.start, file=open("trained", "a"))
 """
 CHILD = "subprocess.run([sys.executable, 'train.py']"
 
@@ -36,33 +34,39 @@ def free_address():
         return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
-@pytest.mark.parametrize("nodes, options, checks", [
-    (2, [], False), (1, ["--max-nodes=2"], False), (1, ["--listen"], False),
-    (1, ["--listen"], True)])
-def test_a_job_that_can_have_several_nodes_fails_whatever_the_parent_does(nodes, options, checks):
-    options = [*options, free_address()] if "--listen" in options else options
-    job = Job(parent(f"{CHILD}, check={checks})"), nodes=nodes, options=options)
-    assert job.wait() == 1 and not Path("trained").exists()
-    assert job.output.count("hemiola: the command trains in a child process") == 1
+def trained():
+    return sorted(map(int, Path("trained").read_text().split()))
 
 
-def test_so_does_a_machine_that_joins():
+@pytest.mark.parametrize("text", [f"{CHILD})", f"{CHILD}, close_fds=False)",
+                                  "os.system(f'cd . && {sys.executable} train.py')"])
+def test_the_children_of_all_nodes_train_one_job(text):
+    assert Job(parent(text), nodes=2).wait() == 0 and trained() == [0, 1, 2, 3]
+
+
+def test_so_does_the_child_of_a_machine_that_joins():
     address, command = free_address(), [sys.executable, parent(f"{CHILD})")]
     with subprocess.Popen([*COMMAND, "run", "--listen", address, "-n", "0", *command]) as launcher:
         try:
             joined = subprocess.run([*COMMAND, "join", address, *command], timeout=TIMEOUT_S)
-            assert joined.returncode == 1 and launcher.wait(TIMEOUT_S) == 1
+            assert joined.returncode == 0 and launcher.wait(TIMEOUT_S) == 0
         finally:
             launcher.kill()
-    assert not Path("trained").exists()
+    assert trained() == [0, 1, 2, 3]
 
 
-@pytest.mark.parametrize("text, options", [
-    (f"{CHILD}, check=True)", []),
-    (f"{CHILD}, check=True, close_fds=False)", ["--max-nodes=2"]),
-    (f"del os.environ['HEMIOLA_NODES']; {CHILD}, check=True)", ["--max-nodes=2"]),
-    (f"hemiola.join(); {CHILD}, check=True, env=os.environ)", ["--max-nodes=2"]),
-    (f"{CHILD}); import train", ["--max-nodes=2"])],
-    ids=["one node", "inherits", "opts out", "parent has joined", "parent joins later"])
-def test_a_child_may_train_if_that_splits_no_job(text, options):
-    assert Job(parent(text), nodes=1, options=options).wait() == 0 and os.path.exists("trained")
+@pytest.mark.parametrize("text, cause", [
+    (f"{CHILD}); {CHILD}, check=True)", "has already taken this node's place"),
+    (f"{CHILD}, check=True, env=os.environ | {{'WORLD_SIZE': '4'}})", "starts 4 workers")])
+def test_only_one_process_of_a_node_may_train(text, cause):
+    job = Job(parent(text), nodes=1)
+    assert job.wait() == 1 and cause in job.output and "--like-gpus" in job.output
+
+
+@pytest.mark.parametrize("text", [
+    f"del os.environ['HEMIOLA_NODES']; {CHILD}, check=True); hemiola.join()",
+    f"hemiola.join(); {CHILD}, check=True, env=os.environ)"],
+    ids=["opts out", "parent has joined"])
+def test_a_child_may_train_alone_if_that_splits_no_job(text):
+    job = Job(parent(text), nodes=1, options=["--max-nodes=2"])
+    assert job.wait() == 0 and trained() == [0, 1, 2, 3]

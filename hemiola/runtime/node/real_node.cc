@@ -139,6 +139,8 @@ void RealNode::read_startup_message(const Config& config) {
     if (listener) listener(event);
   };
   setup_ = setup_of(merged, startup.settings);
+  if (!setup_.engine().program.checkpoint_url.empty() && !config.fetch_checkpoint)
+    throw Error("only Python programs can use `checkpoint.url`; use `checkpoint.dir` instead");
   setup_.flags = startup.flags;
   place_ = startup.place;
   if (place_.precedes_job) fetched_ = fetch_checkpoint(setup_, place_.self.value == 0);

@@ -24,6 +24,11 @@ class Arrivals {
   // Announces the current step or collective operation, once in each generation, and offers or
   // loads the state if asked to. Returns false at a step that is committed already.
   bool meet(WorkerGeneration& generation, bool wants_pause = false);
+  // See ExactSteps::has_late_members(). A collective operation has waited for them.
+  bool has_late_members() const {
+    return model_.last_step().had_late_members && met_at_ &&
+           std::get<2>(*met_at_) < model_.steps_done();
+  }
   void repair_models_next() { next_ = Check::repair, next_repair_ = {}; }     // whatever it costs
   void compare_models_next() { next_ = std::max(next_, Check::comparison); }  // if it has stepped
   // The next comparison is of the model as it is now, because the training loop has ended.

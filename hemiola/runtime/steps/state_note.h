@@ -14,7 +14,9 @@ struct StateNote {
   bool is_in_step = false;  // the program had begun that step's micro-batches
   steps::StepOutcome last_step;
 
-  auto fields() { return std::tie(model_digest, open, is_in_step, last_step); }
+  auto fields() {
+    return std::tuple_cat(std::tie(model_digest, open, is_in_step), last_step.lasting_fields());
+  }
 };
 
 // Of the tensors' names and sizes, and of one of the model's identities.

@@ -382,6 +382,12 @@ void Declarations::add_exact_steps(const ExactModel& model) {
     text_ += fmt::format("values to average = {}, with {} statistics\n", averaged.values.size(),
                          averaged.statistics);
   }
+  using Precision = ProgramOptions::Precision;
+  if (const Precision wanted = config_.program.precision;
+      wanted != Precision::automatic &&
+      (wanted == Precision::fixed64) != (model.precision == SumPrecision::fixed64))
+    throw Error(
+        "this program sums in another precision than `sync.precision`; remove that setting");
   require_both_copies(model.averaged);
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};

@@ -21,11 +21,13 @@ from .._runtime.encoding import damaged
 # The releases of requirements/oldest.in and of requirements/all.in.
 TESTED_RELEASES = {"accelerate": ((1, 4), (1, 16)), "lightning": ((2, 6), (2, 6)),
                    "transformers": ((5, 3), (5, 27)), "trl": ((1, 0), (1, 21))}
+# "lightning" or "pytorch_lightning", if an unchanged program has shown which Trainer it uses.
+package_of_lightning = ""
 
 
 def check_version(package: str) -> None:
     """The adapters use private parts of the frameworks, which change between releases."""
-    oldest, newest = TESTED_RELEASES[package]
+    oldest, newest = TESTED_RELEASES[package.removeprefix("pytorch-")]
     installed = importlib.metadata.version(package)
     release = tuple(int(number) for number in installed.split(".")[:2])
     remedy = f"pip install '{package}>={oldest[0]}.{oldest[1]},<{newest[0]}.{newest[1] + 1}'"

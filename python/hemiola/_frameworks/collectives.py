@@ -72,7 +72,13 @@ class Collectives:
                 self._set_writer(True)
                 action()
 
-        if needs_model or not self.run.averages:
+        if not needs_model and cast(ExactRun, self.run)._stepper.engine.has_late_members:
+            # A log is not worth that wait. It lacks these lines if the writer fails meanwhile.
+            if self.run.is_writer:
+                run_as_writer()
+                _exit.flush_output()
+            self.run._random_state.advance()
+        elif needs_model or not self.run.averages:
             self.run._once(run_as_writer)
         else:
             self._once_without_averaging(run_as_writer)

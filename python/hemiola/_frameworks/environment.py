@@ -7,8 +7,8 @@ TrainingArguments and PartialState already do so, so an adapter hides them when 
 import os
 from typing import Any
 
+from .._runtime import place
 from ..torch import Run, join
-from ..torch._devices.choice import local_rank
 from ..torch._refusals import state_objects
 
 _NAMES = ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "PMI_SIZE",
@@ -17,7 +17,9 @@ _hidden: dict[str, str] = {}
 
 
 def hide_launcher() -> None:
-    local_rank()  # remembers its result
+    place.refuse_own_workers()
+    if "LOCAL_RANK" in os.environ:  # also for a child that trains
+        os.environ["HEMIOLA_LOCAL_RANK"] = os.environ["LOCAL_RANK"]
     _hidden.update({name: os.environ.pop(name) for name in _NAMES if name in os.environ})
 
 

@@ -16,7 +16,7 @@ import torch
 from torch.utils.data._utils.pin_memory import pin_memory
 
 from .._core import Error
-from .._runtime import state as _state
+from .._runtime import place, state as _state
 from ..torch import Run, Step
 from ..torch._data.samplers import seed_sampler
 from ..torch._data.stream import Batching, Stream, StreamPass, is_stream
@@ -144,6 +144,22 @@ def warm_up(run: Run, compute: Callable[[Any], object], loader: Any, seed: int) 
         run._warm_up(compute, first_pass)
 
 
+def like_gpus() -> int | None:
+    """The number of GPUs for which the user says that the program's batch was chosen."""
+    text = place.setting("job.like_gpus") or ""
+    return int(text) if text.isdecimal() else None  # join() refuses any other text
+
+
+def announce(run: Run, trainer: str, loader: Any, accumulation: int) -> None:
+    """Tells the user, at the start of the job, what is trained and with which batch."""
+    size = loader.batch_size or getattr(loader.batch_sampler, "batch_size", None)
+    batch = f"{accumulation} micro-batch{'es' * (accumulation != 1)}"
+    if size:
+        batch = f"{accumulation * size} examples, in {batch} of {size}"
+    run._describe(text=f"{trainer} trains as one job; a step has {batch}\n"
+                  + run._description["text"])
+
+
 class StepLoop:
     """The engine's loop over the training steps, driven by the framework's own loops."""
 
@@ -154,7 +170,8 @@ class StepLoop:
             raise Error("the adapters for frameworks train embeddings only in exact steps; leave "
                         "the scheme out, or write the loop with hemiola.torch.join()")
         warn_of_idle_nodes(run, accumulation, f"accumulate the gradients of {run.workers} or more "
-                           "batches, and make the batches smaller by the same factor")
+                           "batches, and make the batches smaller by the same factor; if the batch "
+                           "was chosen for N GPUs, pass --like-gpus N instead")
         self._run = run
         self._loader = loader
         self._pins_memory = loader.pin_memory and any(map(is_asynchronous, devices_of(run.model)))

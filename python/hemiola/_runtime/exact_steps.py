@@ -115,5 +115,9 @@ class ExactSteps:
         return self._engine.call("is_local")
 
     @property
+    def has_late_members(self) -> bool:
+        return self._engine.call("has_late_members")
+
+    @property
     def compressed_bits(self) -> int:
         return self._engine.call("compressed_bits")

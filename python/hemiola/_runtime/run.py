@@ -24,7 +24,7 @@ from .._base.events import EventCallback
 from .._base.publish import deliver, follow_changes, save_model_file, versions_in_copy
 from .._core import Error
 from .._saved.report import notebook_html
-from . import exit as _exit, means as _means, state as _state
+from . import exit as _exit, means as _means, place as _place, state as _state
 from .declarations import RowOptimizer
 from .engine import Engine, describe, is_normal_end
 from .epochs import Epochs
@@ -87,17 +87,22 @@ class Run:
                  resume: str | os.PathLike | bool | None = None,
                  settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
                  checkpoint_url: str | None = None, on_event: EventCallback | None = None, *,
-                 compress: str | None = None, _events_file: str = ""):
+                 compress: str | None = None, _events_file: str = "", _knows_gpus: bool = False):
         _exit.end_open_run()
         if isinstance(resume, bool):
             resume = "" if resume else None
+        texts = setting_texts(settings)
+        checkpoint_url = _place.setting("checkpoint.url", texts) or checkpoint_url
+        if _place.setting("job.like_gpus", texts) and not _knows_gpus:
+            raise Error("--like-gpus is for Trainer and Lightning, whose batch depends on the "
+                        "number of GPUs; in this program, give the whole job's batch yourself")
         if checkpoint_url and folder and resume is None:
             resume = "auto"
         self._engine = Engine(
             self._release, checkpoint_url, on_event, name=name or _default_name(),
             scheme=scheme or "", seed=whole_number(seed, "seed", 0, 2**64 - 1),
             folder=os.fspath(folder or ""), resume=None if resume is None else os.fspath(resume),
-            settings=([f"sync.compress={compress}"] if compress else []) + setting_texts(settings),
+            settings=([f"sync.compress={compress}"] if compress else []) + texts,
             quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")

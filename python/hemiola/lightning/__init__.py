@@ -7,12 +7,6 @@ whole job, however many nodes it has. On a slow network, use Strategy(scheme="di
 docs/python/frameworks.md.
 """
 
-from .._base.optional import import_optional
-from .._frameworks import check_version
-
-import_optional("lightning", "hemiola.lightning")
-check_version("lightning")
-
-from ._strategy import Strategy  # noqa: E402
+from ._strategy import Strategy
 
 __all__ = ["Strategy"]

@@ -8,13 +8,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-import lightning.pytorch as pl
 import torch
-from lightning.pytorch.utilities.data import extract_batch_size
 
 from .._core import Error
 from .._frameworks import patch_attributes
 from ..torch._devices.transfers import float_or_double, upload
+from ._package import extract_batch_size, pl
 
 _OPTIONS = ("prog_bar", "logger", "on_step", "on_epoch", "enable_graph", "add_dataloader_idx",
             "metric_attribute", "rank_zero_only")

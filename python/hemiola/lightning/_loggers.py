@@ -9,18 +9,13 @@ import os
 from functools import partial
 from typing import Any
 
-import lightning.pytorch as pl
-from lightning.pytorch.callbacks import ModelCheckpoint
-from lightning.pytorch.loggers import CSVLogger, MLFlowLogger, TensorBoardLogger, WandbLogger
-from lightning.pytorch.loggers.csv_logs import ExperimentWriter
-from lightning.pytorch.loggers.utilities import _log_hyperparams
-from lightning.pytorch.utilities import rank_zero_only
-
 from .._base.paths import ANY_NAME, may_adopt
 from .._base.publish import follow
 from .._frameworks import pair_with_saved, save_each
 from .._frameworks.collectives import Collectives
 from .._runtime import trackers
+from ._package import (CSVLogger, ExperimentWriter, MLFlowLogger, ModelCheckpoint,
+                       TensorBoardLogger, WandbLogger, _log_hyperparams, pl, rank_zero_only)
 
 # Where each logger keeps its `version`, which is a folder's number or the id of a run.
 _VERSION_FIELDS = {CSVLogger: "_version", TensorBoardLogger: "_version", WandbLogger: "_id",

@@ -2,11 +2,8 @@
 
 import math
 
-import lightning.pytorch as pl
-from lightning.pytorch import callbacks
-from lightning.pytorch.utilities.signature_utils import is_param_in_hook_signature
-
 from .._frameworks import reject_unsupported
+from ._package import callbacks, is_param_in_hook_signature, pl
 
 _FIXED_STEPS = "the number of micro-batches in a step is fixed; set accumulate_grad_batches"
 

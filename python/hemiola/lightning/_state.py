@@ -4,13 +4,12 @@ import math
 import os
 from typing import Any
 
-import lightning.pytorch as pl
 import torch
-from lightning.pytorch.callbacks import Checkpoint, EarlyStopping, ModelCheckpoint, WeightAveraging
 
 from .._frameworks import only_known, pair_with_saved, require_same_epoch_length, save_each
 from .._runtime.encoding import damaged
 from ._logged_values import describe, replay
+from ._package import Checkpoint, EarlyStopping, ModelCheckpoint, WeightAveraging, pl
 
 # ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
 _CHECKPOINT_FIELDS = ("current_score", "_last_global_step_saved", "_last_checkpoint_saved",

@@ -10,13 +10,7 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any
 
-import lightning.pytorch as pl
 import torch
-from lightning.pytorch.callbacks import ProgressBar
-from lightning.pytorch.loops import _FitLoop
-from lightning.pytorch.strategies import SingleDeviceStrategy
-from lightning.pytorch.trainer.states import TrainerFn
-from lightning.pytorch.utilities.signature_utils import is_param_in_hook_signature
 
 from .. import torch as hemiola_torch
 from .._base.publish import follow, withdraw
@@ -26,13 +20,15 @@ from .._frameworks.collectives import Collectives
 from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_train_loader, warm_up
+from .._frameworks.step_loop import StepLoop, announce, check_train_loader, like_gpus, warm_up
 from ..torch._devices.transfers import upload
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._refusals import state_objects
 from ..torch._warm_up import tolerating_errors
 from . import _loggers, _state
 from ._logged_values import Call, capture, log_sum, sum_and_weight
+from ._package import (ProgressBar, SingleDeviceStrategy, TrainerFn, _FitLoop,
+                       is_param_in_hook_signature, pl, require_package_of_program)
 from ._refusals import check_local_steps, check_loops, check_trainer
 from ._tally import Tally, metrics_are_due
 from ._validation import SharedValidation, prepare_batch
@@ -102,6 +98,13 @@ class _BeforeCallbacks(pl.Callback):
         trainer.strategy._leave_loop()
 
 
+def _keep_batch_of_gpus(trainer: pl.Trainer, gpus: int) -> None:
+    """These count the batches of one GPU, unless they are fractions."""
+    for name in "accumulate_grad_batches", "val_check_interval", "limit_train_batches":
+        if isinstance(batches := getattr(trainer, name), int):
+            setattr(trainer, name, batches * gpus)
+
+
 def _leave_signals_to_hemiola() -> None:
     """Takes the place of the method with which Lightning installs its signal handlers."""
 
@@ -123,9 +126,11 @@ class Strategy(SingleDeviceStrategy):
     """
 
     strategy_name = "hemiola"
+    _gpus_in_script = 1  # as an unchanged program has asked for
 
     def __init__(self, device: str | torch.device | None = None, seed: int | None = None, *,
                  scheme: str = "exact", compress: str | None = None, **options: Any) -> None:
+        require_package_of_program()
         super().__init__(device or "cpu")
         self.run: hemiola_torch.Run | None = None
         # Lightning sets the next two attributes from the Trainer's `devices` and `num_nodes`.
@@ -168,6 +173,7 @@ class Strategy(SingleDeviceStrategy):
             raise Error("fit() can be called only once in a process; start a new job for each "
                         "training run")
         check_trainer(trainer, devices=len(self.parallel_devices) * self.num_nodes)
+        _keep_batch_of_gpus(trainer, like_gpus() or self._gpus_in_script)
         if embeddings_in(self.lightning_module):  # they have no rows before the job is joined
             trainer.num_sanity_val_steps = 0
         trainer.fit_loop.__class__ = _JoiningFitLoop
@@ -194,7 +200,9 @@ class Strategy(SingleDeviceStrategy):
         state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
         state += self._user_state
         self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
-                                      seed=self._seed, **self._options)
+                                      seed=self._seed, _knows_gpus=True, **self._options)
+        announce(self.run, type(self.lightning_module).__name__, trainer.train_dataloader.loader,
+                 trainer.accumulate_grad_batches)
         if self.run.averages:
             check_local_steps(trainer)
             self._tally.defer_time_based_callbacks(trainer)

@@ -9,13 +9,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-import lightning.pytorch as pl
 import numpy as np
-from lightning.pytorch.callbacks import ModelCheckpoint, Timer
 
 from .._frameworks.collectives import Collectives
 from .._frameworks.named_sums import Term, downloaded, sum_tallies
 from ._logged_values import Call, Description, log_sum, sum_and_weight
+from ._package import ModelCheckpoint, Timer, pl
 
 _EARLIER_STEPS, _LAST_STEP = 0, 1
 

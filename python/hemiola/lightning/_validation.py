@@ -8,15 +8,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-import lightning.pytorch as pl
 import torchmetrics
-from lightning.pytorch.callbacks import ProgressBar
-from lightning.pytorch.utilities.model_helpers import is_overridden
 from torch.utils.data import BatchSampler, DataLoader, SequentialSampler
 
 from .._frameworks.collectives import Collectives, NotShareable
 from .._frameworks.step_loop import has_random_access, map_batches
 from ._logged_values import capture, replay
+from ._package import ProgressBar, is_overridden, pl
 
 _ACCUMULATING_HOOKS = ("on_validation_start", "on_validation_epoch_start",
                        "on_validation_batch_start", "on_validation_batch_end",

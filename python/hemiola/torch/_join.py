@@ -1,12 +1,12 @@
 """Checks a model, and chooses the way in which it is trained."""
 
-import os
 from collections.abc import Iterable, Sequence
 from typing import Any
 
 import torch
 
-from .._core import Error, launcher_setting_texts
+from .._core import Error
+from .._runtime import place
 from .._runtime.run import setting_texts
 from ._devices.choice import claim_devices_of
 from ._embeddings.modules import embeddings_in
@@ -19,13 +19,6 @@ from ._seeds import seed_of_script
 from ._table_steps.run import TableRun
 
 _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every", "sum_on_device")
-
-
-def _scheme_in_force(scheme: str | None, settings: Any) -> str:
-    """Settings replace the argument, and those of the launcher replace the script's."""
-    texts = [f"sync.scheme={scheme or 'exact'}", *setting_texts(settings),
-             *os.environ.get("HEMIOLA_SETTINGS", "").split(), *launcher_setting_texts()]
-    return dict(text.partition("=")[::2] for text in texts)["sync.scheme"]
 
 
 def join(model: torch.nn.Module,
@@ -83,7 +76,10 @@ def join(model: torch.nn.Module,
         warn_of_missing_schedulers(optimizers, [], "join(state=[...])", stacklevel=3)
     claim_devices_of(model)
 
-    scheme = _scheme_in_force(scheme, options.get("settings"))
+    settings = setting_texts(options.get("settings"))
+    scheme = place.setting("sync.scheme", settings) or scheme or "exact"
+    if precision := place.setting("sync.precision", settings):
+        options["precision"] = precision
     has_embeddings = bool(embeddings_in(model))
     if has_embeddings:
         check_embeddings(model, objects, resumes=bool(options.get("resume")))

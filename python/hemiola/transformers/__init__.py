@@ -21,6 +21,9 @@ from .._frameworks.environment import hide_launcher  # noqa: E402
 hide_launcher()
 
 from ._adapt import adapt  # noqa: E402
+from ._output import let_arguments_follow_writer  # noqa: E402
 from ._trainer import Trainer  # noqa: E402
+
+let_arguments_follow_writer()
 
 __all__ = ["Trainer", "adapt"]

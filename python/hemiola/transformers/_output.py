@@ -2,6 +2,7 @@
 
 Trainer and its callbacks write if they are "process zero". Here that is the node that ran the most
 recent action of Run.once(), and everything that must not be lost is written within such an action.
+Before train() it is the run's first process, so that a replacement does not clear the output again.
 """
 
 import os
@@ -12,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from transformers import TrainingArguments
 from transformers.integrations import MLflowCallback, TensorBoardCallback
 from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
@@ -32,13 +34,22 @@ def _is_integration(callback: Any) -> bool:
                for base in type(callback).__mro__)
 
 
+def let_arguments_follow_writer() -> None:
+    """The arguments are pickled, so they keep their class, and hold only a flag."""
+    def following(stock: property) -> property:
+        return property(lambda args: getattr(args, "_is_writer", True) and stock.__get__(args))
+
+    for name in "should_save", "should_log":
+        setattr(TrainingArguments, name, following(getattr(TrainingArguments, name)))
+
+
 class SingleWriter:
     _collectives: Collectives | None = None  # None before train(), when the process is alone
     _tracker_runs: dict[str, str] | None = None  # their ids, after on_train_begin
 
     def is_world_process_zero(self) -> bool:
         """Whether this node writes the files at present."""
-        return self._collectives is None or self._collectives.is_writer
+        return self.args._is_writer
 
     is_local_process_zero = is_world_process_zero
 
@@ -98,8 +109,10 @@ class SingleWriter:
             self.control = self.callback_handler.on_epoch_begin(self.args, self.state, self.control)
 
     def _on_writer_change(self, is_writer: bool) -> None:
+        self.args._is_writer = is_writer
         self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
         if is_writer:
+            os.makedirs(self.args.output_dir, exist_ok=True)
             follow(self.args.output_dir, wait=False)
         if not is_writer or self._tracker_runs is None:
             return

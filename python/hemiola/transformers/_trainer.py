@@ -35,7 +35,8 @@ from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.named_sums import Term
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_train_loader, warm_up
+from .._frameworks.step_loop import StepLoop, announce, check_train_loader, like_gpus, warm_up
+from .._runtime import place
 from ..torch._devices.transfers import float_or_double, is_asynchronous
 from ..torch._warm_up import tolerating_errors
 from ._best_weights import BestWeights
@@ -61,6 +62,14 @@ def _use_own_device(args: transformers.TrainingArguments) -> None:
     if args.device.type != "cpu":
         args._setup_devices = args.distributed_state.device = hemiola_torch.device()
         args._n_gpu = 1
+
+
+def _keep_batch_of_gpus(args: transformers.TrainingArguments) -> None:
+    """Several trainers may share their arguments, and a script may load them from a checkpoint."""
+    if gpus := like_gpus():
+        args.gradient_accumulation_steps //= vars(args).get("_like_gpus", 1)
+        args.gradient_accumulation_steps *= gpus
+        args._like_gpus = gpus
 
 
 def _device_of_labels(inputs: Any, default: torch.device) -> torch.device:
@@ -94,12 +103,17 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def __init__(self, model: Any = None, args: transformers.TrainingArguments | None = None,
                  *others: Any, scheme: str = "exact", compress: str | None = None,
                  join_options: Mapping[str, Any] | None = None, **options: Any) -> None:
-        check_class(type(self))
-        args = args or transformers.TrainingArguments("tmp_trainer")  # as Trainer does
-        check_arguments(args)
-        _use_own_device(args)
         super().__init__(model, args, *others, **options)
         self._join_options = {"scheme": scheme, "compress": compress, **(join_options or {})}
+
+    def create_accelerator_and_postprocess(self) -> None:
+        """Trainer's __init__() calls this first, also if a subclass has bypassed the one above."""
+        check_class(type(self))
+        check_arguments(self.args)
+        _use_own_device(self.args)
+        _keep_batch_of_gpus(self.args)
+        self.args._is_writer = place.is_first_of_run()
+        super().create_accelerator_and_postprocess()
         self._best_weights = BestWeights(self.args.output_dir)
         self._micro_batches_computed = 0
         self._loop: StepLoop | None = None
@@ -153,6 +167,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._total_loss_scalar = self._globalstep_last_logged = 0
         self._initial_global_step = self._initial_num_input_tokens_seen = 0
         self.run = self._join()
+        announce(self.run, type(self).__name__, loader, self.args.gradient_accumulation_steps)
         reject_unsupported({f"optim={self.args.optim.value!r} under an averaging scheme": (
             self.run.averages and "schedule_free" in self.args.optim.value,
             "it keeps a second model, which is not averaged; choose another optimizer")})
@@ -177,7 +192,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                 model, inputs, labels if labels is None else labels.clamp(1)))
 
     def _join(self) -> hemiola_torch.Run:
-        options = {"seed": self.args.seed, **self._join_options}
+        options = {"seed": self.args.seed, "_knows_gpus": True, **self._join_options}
         state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
         state += [self.accelerator.scaler] if self.accelerator.scaler else []
         state += [self.ref_model] if getattr(self.args, "sync_ref_model", False) else []  # in TRL
