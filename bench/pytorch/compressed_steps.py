@@ -18,9 +18,7 @@ The last two need root and iproute2, and `ddp` needs two idle cores. The output 
 bench-results/compressed_steps.txt. The exit code is 1 if a figure has missed its budget.
 """
 
-import bz2
 import contextlib
-import ctypes
 import functools
 import os
 import sys
@@ -29,7 +27,7 @@ from pathlib import Path
 from statistics import fmean, median
 
 import torch
-import transformers
+from fine_tuning import FineTuning, prepare_process
 from jobs import ROOT
 from link import ADDRESSES, NAMESPACES, link
 from nodes import Node, Nodes, reporting_failure, result_name
@@ -38,47 +36,11 @@ from text_cases import parse_arguments
 from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
 from worker import log
 
-MODEL, TOKENS, MICRO_BATCHES, VALIDATION_TEXTS = "distilbert/distilgpt2", 64, 8, 256
-LEARNING_RATE, WARM_UP = 1e-4, 0.05
+MODEL, MICRO_BATCHES = "distilbert/distilgpt2", 8
 QUALITY_STEPS, DDP_STEPS, TRAFFIC_STEPS = 200, 12, 7
 TURNS = 3
 FIRST_TIMED_STEP = 3  # neither the grid nor PowerSGD compresses the first steps
 WIDTHS = {"uncompressed": None, "8 bits": "quantise(8)", "4 bits": "quantise(4)"}
-_M_TRIM_THRESHOLD, _M_MMAP_MAX = -1, -4
-
-
-class FineTuning:
-    """Is made before the nodes are forked, because their namespaces cannot download the model."""
-
-    def __init__(self, text: Path, steps: int) -> None:
-        count = steps * MICRO_BATCHES
-        with bz2.open(text, "rt") as file:
-            words = file.read(50 * TOKENS * (QUALITY_STEPS * MICRO_BATCHES + VALIDATION_TEXTS))
-        tokens = torch.tensor(transformers.AutoTokenizer.from_pretrained(MODEL)(words).input_ids)
-        texts = tokens[:len(tokens) // TOKENS * TOKENS].view(-1, TOKENS)
-        texts = texts[torch.randperm(len(texts), generator=torch.Generator().manual_seed(0))]
-        self.steps, self.texts, self._validation = steps, texts[:count], texts[-VALIDATION_TEXTS:]
-        self.model = transformers.AutoModelForCausalLM.from_pretrained(MODEL).train()
-        self.optimizer = torch.optim.AdamW(self.model.parameters(), LEARNING_RATE, fused=True)
-        self.scheduler = transformers.get_linear_schedule_with_warmup(
-            self.optimizer, round(WARM_UP * steps), steps)
-
-    def update(self, number: int, micro_batches: int) -> None:
-        torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1)
-        self.optimizer.step()
-        self.optimizer.zero_grad()
-        self.scheduler.step()
-        lines = Path("/proc/self/net/dev").read_text().split("\n")
-        log("step", number=number, micro_batches=micro_batches,
-            bytes_sent=sum(int(line.split(":")[1].split()[8]) for line in lines if "veth" in line))
-
-    @torch.no_grad()
-    def validation_loss(self) -> float:
-        self.model.eval()
-        loss = fmean(self.model(texts, labels=texts).loss.item()
-                     for texts in self._validation.split(8))
-        self.model.train()
-        return loss
 
 
 def train_hemiola(task: FineTuning, compress: str | None, seed: int, node: Node) -> None:
@@ -137,7 +99,7 @@ def final_loss(nodes: Nodes, steps: int) -> float:
 
 
 def quality(report: Report, text: Path) -> None:
-    task = FineTuning(text, QUALITY_STEPS)
+    task = FineTuning(MODEL, text, QUALITY_STEPS, MICRO_BATCHES)
     report.log(f"before training: validation loss {task.validation_loss():.4f}")
     runs = {name: (compress, 1) for name, compress in WIDTHS.items()} | {"other seed": (None, 2)}
     with contextlib.ExitStack() as stack:
@@ -152,7 +114,7 @@ def quality(report: Report, text: Path) -> None:
 
 
 def traffic(report: Report, text: Path) -> None:
-    task, sent = FineTuning(text, QUALITY_STEPS), {}
+    task, sent = FineTuning(MODEL, text, QUALITY_STEPS, MICRO_BATCHES), {}
     for (name, compress), budget in zip(WIDTHS.items(), ["-", ">=5", ">=9"]):
         with two_nodes(functools.partial(train_hemiola, task, compress, 1), "unshaped") as nodes:
             sent[name] = per_step(nodes, "bytes_sent", TRAFFIC_STEPS)
@@ -162,7 +124,7 @@ def traffic(report: Report, text: Path) -> None:
 
 
 def ddp(report: Report, text: Path) -> None:
-    task, seconds = FineTuning(text, DDP_STEPS), {}
+    task, seconds = FineTuning(MODEL, text, DDP_STEPS, MICRO_BATCHES), {}
     systems = {f"DDP {hook}": functools.partial(train_ddp, task, hook)
                for hook in ("PowerSGD", "bf16", "float32")}
     systems["8 bits"] = functools.partial(train_hemiola, task, WIDTHS["8 bits"], 1)
@@ -185,11 +147,7 @@ def ddp(report: Report, text: Path) -> None:
 def main() -> int:
     cases = {"quality": quality, "traffic": traffic, "ddp": ddp}
     args = parse_arguments(__doc__, cases)
-    # Reuse freed memory, as a GPU's allocator does. The page faults of each new gradient would
-    # otherwise take a third of the time.
-    ctypes.CDLL(None).mallopt(_M_MMAP_MAX, 0)
-    ctypes.CDLL(None).mallopt(_M_TRIM_THRESHOLD, -1)
-    os.environ["TOKENIZERS_PARALLELISM"] = "false"  # its threads would not survive the fork
+    prepare_process()
     report = Report(ROOT / "bench-results/compressed_steps.txt", has_budgets=True)
     for name in args.cases:
         with reporting_failure(report):

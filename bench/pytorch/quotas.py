@@ -17,10 +17,11 @@ CGROUPS = Path("/sys/fs/cgroup")
 
 
 class Quotas:
-    """One control group for each share of a core."""
+    """One control group for each share of a core. Linux refuses less than 1 ms in a period."""
 
-    def __init__(self, shares: Sequence[float]) -> None:
+    def __init__(self, shares: Sequence[float], period_us: int = PERIOD_US) -> None:
         self._shares = shares
+        self._period_us = period_us
         self._is_version_1 = (CGROUPS / "cpu/cpu.cfs_quota_us").exists()
         self._root = CGROUPS / "cpu" if self._is_version_1 else CGROUPS
         self._groups: list[Path] = []
@@ -33,10 +34,10 @@ class Quotas:
             group = self._root / f"hemiola-bench-{os.getpid()}-{number}"
             group.mkdir()
             self._groups.append(group)
-            quota = round(share * PERIOD_US)
+            period, quota = self._period_us, round(share * self._period_us)
             # The high weight keeps other processes from taking a part of the quota.
-            settings = ({"cfs_period_us": PERIOD_US, "cfs_quota_us": quota, "shares": 20000}
-                        if self._is_version_1 else {"max": f"{quota} {PERIOD_US}", "weight": 2000})
+            settings = ({"cfs_period_us": period, "cfs_quota_us": quota, "shares": 20000}
+                        if self._is_version_1 else {"max": f"{quota} {period}", "weight": 2000})
             for name, value in settings.items():
                 (group / f"cpu.{name}").write_text(str(value))
         return self
