@@ -136,6 +136,7 @@ void WorkerMeter::end_step(size_t examples, Instant now, size_t count) {
   const auto size = static_cast<double>(examples);
   open_.usage.examples += size;
   open_.usage.steps += static_cast<double>(count);
+  step_.computed = std::max(step_.computed, time_on_device_);
   sample_step(step_.computed.seconds() / size);
   reading_.step_times.examples += size;
   reading_.step_times.seconds += close_step(step_stalls_, size);
@@ -153,8 +154,14 @@ void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, 
   batches += batches == 0 ? 1 : count;
   if (!follows_micro_batch_) step_ = {};
   if (!std::exchange(follows_micro_batch_, false) || optimizer_steps == 0) return;
+  step_.computed = step_.computed - std::min(step_.computed, time_on_device_);
   reading_.step_times.optimizer_steps += count;
   reading_.step_times.optimizer_seconds += close_step(optimizer_stalls_, count);
+}
+
+void WorkerMeter::set_time_on_device(Duration time) {
+  const std::lock_guard lock(mutex_);
+  time_on_device_ = time;
 }
 
 void WorkerMeter::count_block() {

@@ -58,6 +58,9 @@ class WorkerMeter {
   // previous one, the computing in between is the optimizer's. `in_step` is the number of
   // micro-batches in the current batch, on all nodes.
   void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
+  // A device runs a micro-batch behind the program, and has taken this long for the latest. A step
+  // then takes at least that, and a wait of that length between two steps is not the optimizer's.
+  void set_time_on_device(Duration time);
   // Excludes the computing since the previous step, such as an evaluation, from the step times.
   void forget_step();
   void count_block();
@@ -109,6 +112,7 @@ class WorkerMeter {
   std::optional<Instant> aborted_call_began_;
   Span open_;  // it ends at counted_until_
   Step step_;
+  Duration time_on_device_;
   // Set when end_step() ends a step, and cleared by begin_micro_batch() and forget_step().
   bool follows_micro_batch_ = false;
   StallDetector step_stalls_, optimizer_stalls_;

@@ -80,6 +80,26 @@ TEST(WorkerMeter, The_time_between_steps_is_attributed_to_the_optimizer) {
   EXPECT_LE(times.samples.size(), 64u);
 }
 
+// The program launches a micro-batch in 5 ms, and the device takes 100. After every third one the
+// program waits for it, and so has nothing to wait for in the next.
+TEST(WorkerMeter, A_program_that_runs_ahead_of_its_device_stalls_only_if_one_of_them_does) {
+  const auto stalls_with = [](Duration on_device, int64_t pause_ms) {
+    MeterUnderTest meter;
+    meter.set_time_on_device(on_device);
+    int64_t now = 0;
+    for (int step = 0; step < 60; ++step) {
+      meter.begin_micro_batch(step > 0, 1, at_ms(now));
+      meter.end_step(1, at_ms(now += (step % 3 == 0 ? 5 : 100) + (step == 40 ? pause_ms : 0)));
+      now += step % 3 == 2 ? 100 : 1;
+    }
+    meter.read_at(now);
+    return meter.last.step_times.stalls;
+  };
+  EXPECT_EQ(stalls_with(milliseconds(100), 0), 0);
+  EXPECT_EQ(stalls_with(milliseconds(100), 1000), 1);
+  EXPECT_GT(stalls_with({}, 0), 10);  // negative control
+}
+
 TEST(WorkerMeter, Batches_are_counted_from_the_first_even_if_the_optimizer_is_not_timed) {
   MeterUnderTest meter;
   for (int step = 0; step < 10; ++step) {

@@ -83,22 +83,36 @@ TEST(RunningAhead, A_stalled_program_holds_up_no_micro_batch_that_it_has_launche
 }
 
 // The program does not wait for the micro-batch that ends a local step, but its time counts.
-TEST(RunningAhead, Shares_of_local_steps_follow_the_speeds_of_the_devices) {
+std::pair<Observations, Observations> local_steps_with(double slowness, uint32_t micro_batches) {
   std::optional<FaultyJob> job;
   const auto adapt = [&](NodeId node, Training& own) {
     own.device = {.now = [&] { return job->now(); },
-                  .micro_batch_seconds = slower_by(node.value == 1 ? 3 : 1).device_seconds};
+                  .micro_batch_seconds = slower_by(node.value == 1 ? slowness : 1).device_seconds};
+    own.after_step = [node](Run& run, uint64_t, float&) { run.spend(0.04 * node.value); };
   };
-  job.emplace(1, Sabotage::none, false,
-              Training{.epochs = 1, .steps_per_epoch = 200, .micro_batches = 4, .scheme = "diloco"},
-              Hardware{.machines = {0, 1, 2, 3, 4, 5},
-                       .first_nodes = 2,
-                       .has_crashes = false,
-                       .adapt = adapt,
-                       .is_steady = true});
+  job.emplace(
+      1, Sabotage::none, false,
+      Training{
+          .epochs = 1, .steps_per_epoch = 200, .micro_batches = micro_batches, .scheme = "diloco"},
+      Hardware{.machines = {0, 1, 2, 3, 4, 5},
+               .first_nodes = 2,
+               .has_crashes = false,
+               .adapt = adapt,
+               .is_steady = true});
   Tally tally;
-  ASSERT_EQ(job->run({}, tally), "");
-  const Observations &fast = job->processes().front().seen, &slow = job->processes().back().seen;
+  EXPECT_EQ(job->run({}, tally), "");
+  return {job->processes().front().seen, job->processes().back().seen};
+}
+
+TEST(RunningAhead, Equal_devices_share_local_steps_equally_even_if_their_hosts_differ) {
+  const auto [one, other] = local_steps_with(1, 2);
+  const auto in_same_step = [](const auto& a, const auto& b) { return a.first == b.first; };
+  for (const auto& trained : {one.trained_locally, other.trained_locally})
+    EXPECT_EQ(std::ranges::adjacent_find(trained, in_same_step), trained.end());
+}
+
+TEST(RunningAhead, Shares_of_local_steps_follow_the_speeds_of_the_devices) {
+  const auto [fast, slow] = local_steps_with(3, 4);
   EXPECT_NEAR(double{1} * fast.trained_locally.size() / slow.trained_locally.size(), 3, 0.3);
   EXPECT_EQ(fast.examples_in_records, 200 * 4 * kExamplesPerMicroBatch);
 }

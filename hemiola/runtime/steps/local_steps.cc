@@ -49,6 +49,7 @@ void LocalSteps::add_summary() {
   const OnDevice done = std::exchange(on_device_, {});
   const MicroBatchSummary::Numbers& numbers = *done.summary->poll();
   device_seconds_ = numbers.seconds;
+  meter_.set_time_on_device(seconds(numbers.seconds));
   add_numbers(numbers.weight < 0 ? static_cast<double>(done.examples) : numbers.weight,
               numbers.values);
   if (std::exchange(has_open_ended_, false)) close_step();
@@ -78,7 +79,8 @@ const StepTotals& LocalSteps::totals(const steps::StepOutcome& outcome) {
 
 // A device computes on while its program waits for others, which the program's own time misses.
 void LocalSteps::measure(Instant now) {
-  measured_ = std::max((now - began_).seconds() / share_size_, device_seconds_);
+  if (is_on_device() && !device_seconds_) return;  // only the launch has been timed
+  measured_ = std::max((now - began_).seconds() / share_size_, device_seconds_.value_or(0));
 }
 
 void LocalSteps::close_step() {

@@ -64,8 +64,8 @@ class LocalSteps {
   uint32_t share_size_ = 0;
   Instant began_;
   double measured_ = 0;
-  double device_seconds_ = 0;   // of the latest micro-batch that a device has finished
-  steps::StepOutcome outcome_;  // of the current step; its totals have only the examples
+  std::optional<double> device_seconds_;  // of the latest micro-batch that a device has finished
+  steps::StepOutcome outcome_;            // of the current step; its totals have only the examples
   OnDevice on_device_;
   StepTotals open_;  // weighted sums of the step of the latest micro-batch
   bool has_open_ended_ = false;

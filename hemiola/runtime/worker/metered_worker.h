@@ -35,6 +35,9 @@ class MeteredWorker {
   void end_overlap();
   bool is_slowed_down() const { return slowdown_ > 1; }
   void add_own_time(OwnWork kind, Duration time) const;
+  void set_time_on_device(Duration time) const {
+    if (meter_) meter_->set_time_on_device(time);
+  }
   void count_block() const {
     if (meter_) meter_->count_block();
   }
