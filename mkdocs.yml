@@ -71,6 +71,7 @@ nav:
       - All pages: contents.md
       - Changelog: changelog.md
   - PyTorch:
+      - Programs that need no change: python/unchanged.md
       - The training loop: python/pytorch.md
       - Trainer, TRL and Lightning: python/frameworks.md
       - Accelerate: python/accelerate.md

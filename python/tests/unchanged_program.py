@@ -9,9 +9,11 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import torch
+from jobs import wait_for_join_requests
 
 
 def fail_once(step, is_writer):
@@ -33,7 +35,17 @@ def tool(*arguments):
     subprocess.run([sys.executable, __file__, *arguments], check=True)
 
 
-def trainer(accumulation):
+class SlowlyLoading(torch.optim.Adam):
+    """A new process has the job's state only when the others have taken six more steps."""
+
+    def load_state_dict(self, state):
+        steps = max((int(one["step"]) for one in state["state"].values()), default=0)
+        while steps and not Path(f"step{steps + 6}").exists():
+            time.sleep(0.02)
+        super().load_state_dict(state)
+
+
+def trainer(accumulation, has_late_member=False):
     import transformers
 
     class Model(torch.nn.Linear):
@@ -52,6 +64,9 @@ def trainer(accumulation):
 
         def on_step_end(self, args, state, *_, **__):
             fail_once(state.global_step, args.should_save)
+            Path(f"step{state.global_step}").touch()
+            if has_late_member and state.global_step == 6:
+                wait_for_join_requests(1)
 
     class Custom(transformers.Trainer):
         def __init__(self, **options):
@@ -59,9 +74,11 @@ def trainer(accumulation):
 
     arguments = transformers.TrainingArguments(
         "output", per_device_train_batch_size=2, gradient_accumulation_steps=int(accumulation),
-        max_steps=12, logging_steps=2, save_strategy="no", disable_tqdm=True)
-    custom = Custom(model=Model(2, 3), args=arguments,
-                    train_dataset=[{"x": x} for x in torch.randn(64, 2)])
+        max_steps=24, logging_steps=2, save_strategy="no", disable_tqdm=True)
+    model = Model(2, 3)
+    optimizer = (SlowlyLoading if has_late_member else torch.optim.Adam)(model.parameters())
+    custom = Custom(model=model, args=arguments, optimizers=(optimizer, None),
+                    train_dataset=[{"x": x} for x in torch.randn(256, 2)])
     custom.train()
     if arguments.should_save:
         write_hash(custom.model)

@@ -1,12 +1,20 @@
 """Programs that never import Hemiola, under `hemiola run`."""
 
+import contextlib
+import itertools
 import json
 import os
+import secrets
+import subprocess
+import sys
+import tempfile
 from pathlib import Path
 
 import pytest
+from child_process_test import free_address
+from conftest import COMMAND, ROOT
 from device import fake_cuda
-from jobs import Job, write_script
+from jobs import TIMEOUT_S, Job, write_script
 
 PROGRAM = Path(__file__).with_name("unchanged_program.py")
 
@@ -23,14 +31,58 @@ def hash_of(*arguments, nodes=1, options=(), kills=False, **more):
 
 
 def test_a_tool_with_a_subclass_of_trainer_keeps_its_bits_and_its_log_through_a_kill():
-    expected, _ = hash_of("trainer", 4)
-    log = Path("log").read_text()
-    result, job = hash_of("tool", "trainer", 1, nodes=2, options=["--like-gpus=4"], kills=True)
+    """The replacement would never get its state if the others waited for it when they log."""
+    with contextlib.chdir(tempfile.mkdtemp(dir=".")):
+        expected, log = hash_of("trainer", 4)[0], Path("log").read_text()
+    result, job = hash_of("tool", "trainer", 1, "late", nodes=2, kills=True,
+                          options=["--like-gpus=4", "--verbose"])
     assert result == expected and Path("log").read_text() == log
     assert "Custom trains as one job; a step has 8 examples, in 4 micro-batches of 2" in job.output
 
 
-def test_so_it_does_on_fake_gpus(monkeypatch):
+# As the user's own sitecustomize.py, it kills the first writer in the middle of its training.
+KILLS_FIRST_PROCESS = """
+    import itertools, os
+    if os.environ.get("HEMIOLA_IS_FIRST") == "1":
+        from torch.optim.optimizer import register_optimizer_step_post_hook
+        steps = itertools.count(1)
+        register_optimizer_step_post_hook(lambda *_: next(steps) == 3 and os.kill(os.getpid(), 9))
+"""
+
+
+@pytest.mark.parametrize("method, columns", [("sft", ["text"]),
+                                             ("dpo", ["prompt", "chosen", "rejected"])])
+def test_trl_fine_tunes_distilgpt2_on_two_machines_with_the_bits_of_one(method, columns):
+    words = iter((ROOT / "LICENSE").read_text().split())
+    for folder in "data", "own", "alone", "a", "b":
+        os.mkdir(folder)
+    Path("data/train.jsonl").write_text("".join(
+        json.dumps({column: " ".join(["", *itertools.islice(words, 8)]) for column in columns})
+        + "\n" for _ in range(24)))
+    write_script(KILLS_FIRST_PROCESS, "own/sitecustomize.py")
+    trl = [Path(sys.executable).with_name("trl"), method, "--dataset_name", Path("data").absolute(),
+           *"""--model_name_or_path distilbert/distilgpt2 --use_peft --output_dir output --use_cpu
+            --bf16 false --per_device_train_batch_size 1 --max_steps 6""".split()]
+    run = [*COMMAND, "run", "--like-gpus=4"]
+    subprocess.run([*run, *trl], cwd="alone", check=True, timeout=TIMEOUT_S)
+
+    address, env = free_address(), os.environ | {"HEMIOLA_TOKEN": secrets.token_hex()}
+    with subprocess.Popen([*run, "--listen", address, "--min-nodes=2", "cluster.admit=all", *trl],
+                          cwd="a", env=env | {"PYTHONPATH": os.path.abspath("own")},
+                          stderr=subprocess.PIPE, text=True) as launcher:
+        try:
+            with subprocess.Popen([*COMMAND, "join", address, *trl], cwd="b", env=env) as joined:
+                errors = launcher.communicate(timeout=2 * TIMEOUT_S)[1]
+                print(errors)
+                assert launcher.returncode == joined.wait(TIMEOUT_S) == 0
+        finally:
+            launcher.kill()
+    weights = "output/adapter_model.safetensors"
+    assert "SIGKILL" in errors
+    assert Path("a", weights).read_bytes() == Path("alone", weights).read_bytes()
+
+
+def test_a_tool_keeps_its_bits_on_fake_gpus(monkeypatch):
     if reason := fake_cuda.why_unavailable():
         pytest.skip(reason)
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)

@@ -106,6 +106,21 @@ TEST(StepFaults, So_it_is_with_late_members) {
   EXPECT_GT(tally.replayed_steps, 2 * all_seeds.size());
 }
 
+// Nodes that disagreed would reach different collective operations.
+TEST(StepFaults, All_nodes_agree_when_to_log_without_waiting_for_a_late_member) {
+  const auto replayed_steps = [](bool despite_late_members) {
+    Tally tally;
+    for (const uint64_t seed : seeds(100, 3'000)) {
+      Training training = with_long_epochs(seed);
+      training.logs = true;
+      training.logs_despite_late_members = despite_late_members;
+      EXPECT_EQ(run_with_late_members(seed, {}, training, tally), "") << replay(seed);
+    }
+    return tally.replayed_steps;
+  };
+  EXPECT_GE(replayed_steps(false), 2 * replayed_steps(true));
+}
+
 TEST(StepFaults, Each_defect_of_late_members_is_caught) {
   const auto is_caught = [](Sabotage sabotage, bool Training::* defect = nullptr) {
     Tally tally;

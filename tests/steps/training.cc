@@ -301,6 +301,8 @@ class Trainer {
     const auto rare = result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
     if (!training_.compress.empty()) check_wide(step);
+    if (training_.logs && (training_.logs_despite_late_members || !exact_.has_late_members()))
+      run_.sum(1);
     after_step();
     observe(fmt::format("step {}", step), hash_bytes(bytes()));
   }

@@ -50,6 +50,9 @@ struct Training {
   double seconds_to_load = 0;               // the state of another node
   // For negative controls: it hands over its live memory as if that were a copy, or an old state.
   bool lends_state = false, saves_old_state = false;
+  // It logs in a collective operation after each exact step, unless a member is late. As a negative
+  // control, it does so even then.
+  bool logs = false, logs_despite_late_members = false;
   // It also trains three tables: a dense one, a sparse one, and one whose rows come and go.
   bool has_tables = false;
   // If set, the nodes compare their state, with a value that is this much larger on each next one.
