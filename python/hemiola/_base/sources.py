@@ -3,8 +3,8 @@
 import os
 import sys
 
-# They are installed libraries even if they lie elsewhere. PyTorch generates the last one.
-_NOT_LOCAL = ("hemiola", "torch", "_remote_module_non_scriptable")
+# They belong to the installation even if they lie elsewhere. PyTorch generates the last one.
+_NOT_LOCAL = ("hemiola", "sitecustomize", "torch", "_remote_module_non_scriptable")
 _sources: dict[str, bytes] = {}
 
 
