@@ -568,6 +568,7 @@ class Agent {
     if (startup.user_program) {
       command.variables["PYTHONPATH"] = with_python_hook(folder_.path(), environment());
       command.variables["HEMIOLA_IS_FIRST"] = startup.is_first_of_run() ? "1" : "0";
+      command.variables["HEMIOLA_LIKE_GPUS"] = std::to_string(startup.number("job.like_gpus"));
     }
     if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
     if (!startup.thread_count.empty())

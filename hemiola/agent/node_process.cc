@@ -14,11 +14,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 
 #include "hemiola/control/scheduler.h"
 #include "hemiola/control/supervisor_link.h"
 #include "hemiola/unstable/core/text/failure_text.h"
-#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {
@@ -39,12 +39,15 @@ void prepare_user_program() {
   ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
 }
 
-uint32_t max_nodes_of(const StartupMessage& startup) {
-  uint32_t limit = 0;
-  for (const NamedSetting& setting : startup.settings) {
-    if (setting.key == "cluster.max_nodes") parse_all(setting.text, limit);
-  }
-  return std::max(startup.nodes, limit);
+net::Fd open_pidfd(pid_t pid) {
+  return net::Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+}
+
+bool is_stopped(pid_t pid) {
+  std::string status;
+  std::getline(std::ifstream(fmt::format("/proc/{}/stat", pid)), status, '\0');
+  const size_t after_name = status.rfind(')');
+  return after_name != status.npos && status.compare(after_name, 3, ") T") == 0;
 }
 
 }  // namespace
@@ -63,7 +66,7 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
              .joins_later = startup.place.joins_later,
              .precedes_job = startup.place.precedes_job},
       has_own_group_(startup.user_program || !startup.place.on_one_machine),
-      may_have_peers_(max_nodes_of(startup) > 1) {
+      may_have_peers_(std::max(startup.nodes, startup.number("cluster.max_nodes")) > 1) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
   control_ = net::Fd(ends[0]);
@@ -83,7 +86,7 @@ NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& comma
   if (has_own_group_)
     ::setpgid(state_.pid, state_.pid);  // the child does it too, but may not have run yet
   state_.running = may_report_ = true;
-  pidfd_ = net::Fd(static_cast<int>(::syscall(SYS_pidfd_open, state_.pid, 0)));
+  pidfd_ = open_pidfd(state_.pid);
   if (!pidfd_) {
     const int error = errno;
     kill();
@@ -126,7 +129,7 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage&
 }
 
 void NodeProcess::watch(std::vector<pollfd>& fds) const {
-  fds.push_back({pidfd_.get(), POLLIN, 0});
+  fds.push_back({(descendant_pidfd_ ? descendant_pidfd_ : pidfd_).get(), POLLIN, 0});
   if (may_report_) fds.push_back({control_.get(), POLLIN, 0});
 }
 
@@ -137,7 +140,7 @@ void NodeProcess::read_reports() {
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
     may_report_ = n > 0;
     if (n > 0) reports_.append({bytes, static_cast<size_t>(n)});
-    place_.reset();
+    place_.reset();  // a process that reports has it
   }
 }
 
@@ -153,8 +156,12 @@ ProcessState NodeProcess::state() const {
 }
 
 void NodeProcess::update() {
+  if (pollfd ended{descendant_pidfd_.get(), POLLIN, 0};
+      descendant_pidfd_ && ::poll(&ended, 1, 0) > 0)
+    descendant_pidfd_.reset();
   int wait_status = 0;
-  if (state_.running && ::waitpid(state_.pid, &wait_status, WNOHANG) == state_.pid)
+  if (state_.running && !descendant_pidfd_ &&
+      ::waitpid(state_.pid, &wait_status, WNOHANG) == state_.pid)
     record_end(wait_status);
   read_reports();
 }
@@ -164,7 +171,13 @@ void NodeProcess::record_end(int wait_status) {
   state_.signal = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
   state_.exit_code = state_.signal != 0 ? 128 + state_.signal : WEXITSTATUS(wait_status);
   if (has_own_group_) ::kill(-state_.pid, SIGKILL);  // whatever a script has left running
+  if (descendant_pidfd_) ::syscall(SYS_pidfd_send_signal, descendant_pidfd_.get(), SIGKILL, 0, 0);
+  descendant_pidfd_.reset();
   read_reports();
+  // A program reports its own errors, so it was killed, whatever its wrapper has made of that.
+  if (descendant_ != 0 && reports_.so_far().joined && !reports_.so_far().outcome &&
+      state_.exit_code <= 128)
+    state_.exit_code = 128 + SIGKILL;
   may_report_ = false;
   control_.reset();
   place_.reset();
@@ -173,6 +186,7 @@ void NodeProcess::record_end(int wait_status) {
 }
 
 bool NodeProcess::is_suspended() const {
+  if (descendant_pidfd_ && is_stopped(descendant_)) return true;
   siginfo_t info{};
   const int how = WSTOPPED | WNOHANG | WNOWAIT;
   return state_.running && ::waitid(P_PID, static_cast<id_t>(state_.pid), &info, how) == 0 &&
@@ -200,6 +214,10 @@ bool NodeProcess::refuses_descendant() {
 void NodeProcess::give_place(int asker) {
   read_reports();
   if (!place_) return;
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (::getsockopt(asker, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.pid != state_.pid)
+    descendant_pidfd_ = open_pidfd(descendant_ = peer.pid);
   net::pass_socket(asker, {std::exchange(place_, {})});
   net::pass_socket(asker, {net::Fd(::dup(notes_.fd()))});
 }

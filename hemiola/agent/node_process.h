@@ -3,6 +3,9 @@
 // It runs in a process group of its own, so that signals reach the children of a script and these
 // end with it, and so that Ctrl-C on one machine does not stop the whole job. Only the built-in
 // nodes of a local job stay in the launcher's group, where Ctrl-Z reaches them.
+//
+// If a descendant has taken the node's place, it is watched and killed too, wherever it is. The
+// node ends when both have ended, so a signal that ends a wrapper does not interrupt a checkpoint.
 #pragma once
 
 #include <poll.h>
@@ -68,6 +71,8 @@ class NodeProcess {
   net::Fd control_;     // carries the start-up message and requests out, and reports in
   net::Fd place_;       // its other end, until a process has asked for it or has joined
   net::Fd pidfd_;
+  pid_t descendant_ = 0;      // that has taken the place
+  net::Fd descendant_pidfd_;  // until it has ended
   NodeReports reports_;
   WorkNotes notes_;
   const bool has_own_group_, may_have_peers_;

@@ -13,12 +13,17 @@ import sys
 
 
 class FrameworkWatcher:
+    has_warned = False
+
     def find_spec(self, name, path=None, target=None):
         if name in ("accelerate", "lightning", "pytorch_lightning", "torch", "transformers"):
             try:
                 import hemiola._unchanged
-            except ImportError:  # the job will say that the program has not joined
-                pass
+            except ImportError as error:
+                if not self.has_warned:
+                    self.has_warned = True
+                    sys.stderr.write("hemiola: warning: %s cannot join the job (%s); install "
+                                     "Hemiola there\n" % (sys.executable, error))
 
 
 sys.meta_path.insert(0, FrameworkWatcher())
@@ -35,6 +40,7 @@ except ImportError as error:
 }  // namespace
 
 std::string with_python_hook(const std::string& folder, Environment environment) {
+  // python/hemiola/_runtime/place.py expects it beside the agent's socket.
   const std::string own = folder + "/python", users = environment["PYTHONPATH"];
   if (std::error_code error; std::filesystem::create_directory(own, error))
     publish_file(own + "/sitecustomize.py", kHook);

@@ -9,6 +9,7 @@
 #include "hemiola/control/user_command.h"
 #include "hemiola/core/wire.h"
 #include "hemiola/error.h"
+#include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {
 namespace {
@@ -30,6 +31,14 @@ void read_exactly(int fd, void* into, size_t size) {
 }
 
 }  // namespace
+
+uint32_t StartupMessage::number(std::string_view key) const {
+  uint32_t value = 0;
+  for (const NamedSetting& setting : settings) {
+    if (setting.key == key && !parse_all(setting.text, value)) value = 0;
+  }
+  return value;
+}
 
 StartupMessage common_startup_message(const EngineConfig& config, const Flags& flags,
                                       const LaunchOptions& options) {

@@ -38,6 +38,9 @@ struct StartupMessage {
     return place.self == NodeId{0} && !place.joins_later && restarts == 0 && !flags.resume;
   }
 
+  // The value of a setting, or 0 if it is not given as a whole number.
+  uint32_t number(std::string_view key) const;
+
   auto fields() {
     return std::tie(settings, flags, place, nodes, user_program, restarts, thread_count);
   }

@@ -14,9 +14,8 @@ namespace {
 constexpr Duration kMaxSuspensionBeforeBegin = seconds(3);
 constexpr Duration kJoinWarningTime = seconds(300);
 constexpr const char* kHowToJoin =
-    "install Hemiola in the command's Python, where Trainer and Lightning then need no change; a "
-    "loop of your own needs `run = hemiola.torch.join(model, optimizer)` and `run.loader()`, and "
-    "one with Accelerate `from hemiola.accelerate import Accelerator` and `accelerator.epochs()`";
+    "a loop of your own must call join() or use the adapter for Accelerate, and a program for "
+    "Trainer or Lightning must keep the PYTHONPATH that it is given";
 
 bool reports_job_failure(const ProcessState& p) {
   return p.ending() == Ending::failed || p.ending() == Ending::unavailable;

@@ -1,9 +1,8 @@
 """Adapts a program that knows nothing of Hemiola, in the processes of a job.
 
 The agent's sitecustomize.py (hemiola/agent/python_hook.cc) imports this module just before a
-framework. Tools import frameworks in processes that never train, so nothing but the creation of a
-trainer takes the node's place. A program that imports an adapter itself, or has joined, is left
-alone.
+framework. Tools import frameworks in processes that never train, so nothing here takes the node's
+place. A program that imports an adapter itself, or has joined, is left alone.
 """
 
 import functools
@@ -44,11 +43,16 @@ def _patch_accelerate(module: ModuleType) -> None:
 
     @functools.wraps(initialise)
     def alone(*arguments: Any, **options: Any) -> None:
-        from ._frameworks.environment import hide_launcher
-        hide_launcher()
-        initialise(*arguments, **options)
+        from ._frameworks.environment import hiding_launcher
+        with hiding_launcher():
+            initialise(*arguments, **options)
 
     module.PartialState.__init__ = alone
+
+
+def _patch_arguments(module: ModuleType) -> None:
+    from ._frameworks.arguments import let_arguments_follow_writer
+    let_arguments_follow_writer(module.TrainingArguments)
 
 
 def _patch_transformers(module: ModuleType) -> None:
@@ -100,6 +104,7 @@ def _has_accelerator() -> bool:
 
 _PATCHES: dict[str, Callable[[ModuleType], None]] = {
     "accelerate.state": _patch_accelerate,
+    "transformers.training_args": _patch_arguments,
     "transformers.trainer": _patch_transformers,
     "lightning.pytorch.trainer.trainer": _patch_lightning,
     "pytorch_lightning.trainer.trainer": _patch_lightning,

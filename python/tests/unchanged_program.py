@@ -53,10 +53,6 @@ def trainer(accumulation, has_late_member=False):
             return {"loss": torch.dropout(super().forward(x), 0.5, True).square().mean()}
 
     class Log(transformers.TrainerCallback):
-        def on_init_end(self, args, *_, **__):
-            if args.should_save:
-                Path("log").unlink(missing_ok=True)
-
         def on_log(self, args, state, control, logs, **_):
             if args.should_save and "loss" in logs:
                 with open("log", "a") as file:
@@ -75,6 +71,9 @@ def trainer(accumulation, has_late_member=False):
     arguments = transformers.TrainingArguments(
         "output", per_device_train_batch_size=2, gradient_accumulation_steps=int(accumulation),
         max_steps=24, logging_steps=2, save_strategy="no", disable_tqdm=True)
+    if arguments.should_save:
+        Path("log").unlink(missing_ok=True)
+    assert os.environ["LOCAL_RANK"]  # scripts for torchrun read it
     model = Model(2, 3)
     optimizer = (SlowlyLoading if has_late_member else torch.optim.Adam)(model.parameters())
     custom = Custom(model=model, args=arguments, optimizers=(optimizer, None),
@@ -104,6 +103,8 @@ def lightning(package, devices, accumulation):
     module = Module()
     fitter = pl.Trainer(strategy="ddp", devices=int(devices), max_epochs=2, logger=False,
                         accumulate_grad_batches=int(accumulation), enable_progress_bar=False)
+    if fitter.is_global_zero:
+        os.mkdir(f"of_{devices}_devices")  # it would fail in a second process
     fitter.fit(module, torch.utils.data.DataLoader(torch.randn(64, 2), 2, shuffle=True))
     if fitter.is_global_zero:
         write_hash(module)

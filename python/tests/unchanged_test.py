@@ -78,7 +78,7 @@ def test_trl_fine_tunes_distilgpt2_on_two_machines_with_the_bits_of_one(method, 
         finally:
             launcher.kill()
     weights = "output/adapter_model.safetensors"
-    assert "SIGKILL" in errors
+    assert "has lost its training process" in errors
     assert Path("a", weights).read_bytes() == Path("alone", weights).read_bytes()
 
 

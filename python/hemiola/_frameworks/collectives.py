@@ -14,7 +14,7 @@ from typing import Any, cast
 import numpy as np
 
 from .._core import Error
-from .._runtime import exit as _exit, means as _means
+from .._runtime import exit as _exit, means as _means, place
 from ..torch import Run
 from ..torch._exact_run import ExactRun
 from .packing import has_plain_containers, pack, unpack
@@ -43,6 +43,7 @@ class Collectives:
         self.is_writer = False
         self.is_local = False
         self._on_writer_change = on_writer_change
+        place.set_writes_files(False)
 
     @contextmanager
     def local(self) -> Iterator[None]:
@@ -194,6 +195,7 @@ class Collectives:
     def _set_writer(self, is_writer: bool) -> None:
         if is_writer != self.is_writer:
             self.is_writer = is_writer
+            place.set_writes_files(is_writer)
             self._on_writer_change(is_writer)
 
 

@@ -5,10 +5,13 @@ TrainingArguments and PartialState already do so, so an adapter hides them when 
 """
 
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from .._runtime import place
 from ..torch import Run, join
+from ..torch._devices.choice import local_rank
 from ..torch._refusals import state_objects
 
 _NAMES = ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "PMI_SIZE",
@@ -18,9 +21,23 @@ _hidden: dict[str, str] = {}
 
 def hide_launcher() -> None:
     place.refuse_own_workers()
-    if "LOCAL_RANK" in os.environ:  # also for a child that trains
-        os.environ["HEMIOLA_LOCAL_RANK"] = os.environ["LOCAL_RANK"]
-    _hidden.update({name: os.environ.pop(name) for name in _NAMES if name in os.environ})
+    local_rank()  # remembers its result
+    _hidden.update(_pop_variables())
+
+
+@contextmanager
+def hiding_launcher() -> Iterator[None]:
+    """For a program that has not imported an adapter, and may still read these variables."""
+    place.refuse_own_workers()
+    variables = _pop_variables()
+    try:
+        yield
+    finally:
+        os.environ.update(variables)
+
+
+def _pop_variables() -> dict[str, str]:
+    return {name: os.environ.pop(name) for name in _NAMES if name in os.environ}
 
 
 def join_with_launcher(model: Any, optimizers: Any, adapter_state: list[Any], /, *,

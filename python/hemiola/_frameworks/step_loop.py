@@ -16,7 +16,7 @@ import torch
 from torch.utils.data._utils.pin_memory import pin_memory
 
 from .._core import Error
-from .._runtime import place, state as _state
+from .._runtime import state as _state
 from ..torch import Run, Step
 from ..torch._data.samplers import seed_sampler
 from ..torch._data.stream import Batching, Stream, StreamPass, is_stream
@@ -142,12 +142,6 @@ def warm_up(run: Run, compute: Callable[[Any], object], loader: Any, seed: int) 
 
     if isinstance(run, ExactRun):
         run._warm_up(compute, first_pass)
-
-
-def like_gpus() -> int | None:
-    """The number of GPUs for which the user says that the program's batch was chosen."""
-    text = place.setting("job.like_gpus") or ""
-    return int(text) if text.isdecimal() else None  # join() refuses any other text
 
 
 def announce(run: Run, trainer: str, loader: Any, accumulation: int) -> None:

@@ -14,15 +14,30 @@ _CONTROL, _NOTES = "HEMIOLA_CONTROL_FD", "HEMIOLA_WORK_FD"
 _NO_WORKERS = ("give `hemiola run` the training script itself, as in `hemiola run -n gpu "
                "--like-gpus {} python train.py`, or let the command start one process")
 _is_taken = False
+# Until the job has a writer, only one process may set up the output, so a replacement clears none.
+_writes_files = os.environ.get("HEMIOLA_IS_FIRST") != "0"
 
 
 def is_taken() -> bool:
     return _is_taken
 
 
-def is_first_of_run() -> bool:
-    """Whether this is the one process that may set up the output before the job has a writer."""
-    return os.environ.get("HEMIOLA_IS_FIRST") != "0"
+def writes_files() -> bool:
+    """What a framework's "process zero" means, also before and after the training."""
+    return _writes_files or "HEMIOLA_IS_FIRST" not in os.environ
+
+
+def set_writes_files(writes: bool) -> None:
+    global _writes_files
+    _writes_files = writes
+
+
+def like_gpus() -> int | None:
+    """The value of job.like_gpus. Unlike setting(), this leaves the place to another process."""
+    text = os.environ.get("HEMIOLA_LIKE_GPUS", "")
+    if text in ("", "0"):
+        text = _last_value("job.like_gpus", os.environ.get("HEMIOLA_SETTINGS", "").split()) or ""
+    return int(text) if text.isdecimal() else None  # join() refuses any other text
 
 
 def refuse_own_workers() -> None:
@@ -45,17 +60,21 @@ def take() -> None:
     _is_taken = _core.has_supervisor()
     # What this process starts is no node, and stays as it is.
     del os.environ[_CONTROL]
-    hook = os.path.join(os.path.dirname(agent), "python")
+    os.environ.pop("HEMIOLA_LIKE_GPUS", None)
+    hook = os.path.join(os.path.dirname(agent), "python")  # see hemiola/agent/python_hook.cc
     paths = [path for path in os.environ.pop("PYTHONPATH", hook).split(os.pathsep) if path != hook]
     if paths:
         os.environ["PYTHONPATH"] = os.pathsep.join(paths)
 
 
 def setting(key: str, of_script: Iterable[str] = ()) -> str | None:
-    """The text of a setting before join(). The launcher's settings replace the script's."""
+    """Takes the place, and returns a setting's text. The launcher's replace the script's."""
     take()
-    texts = [*of_script, *os.environ.get("HEMIOLA_SETTINGS", "").split(),
-             *_core.launcher_setting_texts()]
+    return _last_value(key, [*of_script, *os.environ.get("HEMIOLA_SETTINGS", "").split(),
+                             *_core.launcher_setting_texts()])
+
+
+def _last_value(key: str, texts: Iterable[str]) -> str | None:
     text = dict(text.partition("=")[::2] for text in texts).get(key)
     return None if text == "auto" else text
 

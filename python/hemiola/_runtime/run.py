@@ -87,15 +87,19 @@ class Run:
                  resume: str | os.PathLike | bool | None = None,
                  settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
                  checkpoint_url: str | None = None, on_event: EventCallback | None = None, *,
-                 compress: str | None = None, _events_file: str = "", _knows_gpus: bool = False):
+                 compress: str | None = None, _events_file: str = "",
+                 _like_gpus: int | None = None):
+        """`_like_gpus` is what the adapter for Trainer or Lightning has multiplied the batch by."""
         _exit.end_open_run()
         if isinstance(resume, bool):
             resume = "" if resume else None
         texts = setting_texts(settings)
         checkpoint_url = _place.setting("checkpoint.url", texts) or checkpoint_url
-        if _place.setting("job.like_gpus", texts) and not _knows_gpus:
-            raise Error("--like-gpus is for Trainer and Lightning, whose batch depends on the "
-                        "number of GPUs; in this program, give the whole job's batch yourself")
+        if _place.setting("job.like_gpus", texts) not in (None, str(_like_gpus)):
+            raise Error("--like-gpus is an option of `hemiola run` for Trainer and Lightning; in "
+                        "this program, give the whole job's batch yourself")
+        if _like_gpus is None:
+            _place.set_writes_files(True)  # no adapter will choose the writer
         if checkpoint_url and folder and resume is None:
             resume = "auto"
         self._engine = Engine(

@@ -20,7 +20,8 @@ from .._frameworks.collectives import Collectives
 from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, announce, check_train_loader, like_gpus, warm_up
+from .._frameworks.step_loop import StepLoop, announce, check_train_loader, warm_up
+from .._runtime import place
 from ..torch._devices.transfers import upload
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._refusals import state_objects
@@ -28,7 +29,7 @@ from ..torch._warm_up import tolerating_errors
 from . import _loggers, _state
 from ._logged_values import Call, capture, log_sum, sum_and_weight
 from ._package import (ProgressBar, SingleDeviceStrategy, TrainerFn, _FitLoop,
-                       is_param_in_hook_signature, pl, require_package_of_program)
+                       is_param_in_hook_signature, pl, rank_zero_only, require_package_of_program)
 from ._refusals import check_local_steps, check_loops, check_trainer
 from ._tally import Tally, metrics_are_due
 from ._validation import SharedValidation, prepare_batch
@@ -126,12 +127,13 @@ class Strategy(SingleDeviceStrategy):
     """
 
     strategy_name = "hemiola"
-    _gpus_in_script = 1  # as an unchanged program has asked for
+    _like_gpus = 1  # or the number of devices that an unchanged program has asked for
 
     def __init__(self, device: str | torch.device | None = None, seed: int | None = None, *,
                  scheme: str = "exact", compress: str | None = None, **options: Any) -> None:
         require_package_of_program()
         super().__init__(device or "cpu")
+        rank_zero_only.rank = 0 if place.writes_files() else 1
         self.run: hemiola_torch.Run | None = None
         # Lightning sets the next two attributes from the Trainer's `devices` and `num_nodes`.
         self.parallel_devices: list[torch.device] = []
@@ -160,7 +162,7 @@ class Strategy(SingleDeviceStrategy):
     @property
     def is_global_zero(self) -> bool:
         """Whether this node writes the files at present."""
-        return self._collectives is None or self._collectives.is_writer
+        return self._collectives.is_writer if self._collectives else place.writes_files()
 
     def setup_environment(self) -> None:
         super().setup_environment()
@@ -173,7 +175,8 @@ class Strategy(SingleDeviceStrategy):
             raise Error("fit() can be called only once in a process; start a new job for each "
                         "training run")
         check_trainer(trainer, devices=len(self.parallel_devices) * self.num_nodes)
-        _keep_batch_of_gpus(trainer, like_gpus() or self._gpus_in_script)
+        self._like_gpus = place.like_gpus() or self._like_gpus
+        _keep_batch_of_gpus(trainer, self._like_gpus)
         if embeddings_in(self.lightning_module):  # they have no rows before the job is joined
             trainer.num_sanity_val_steps = 0
         trainer.fit_loop.__class__ = _JoiningFitLoop
@@ -200,7 +203,7 @@ class Strategy(SingleDeviceStrategy):
         state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
         state += self._user_state
         self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
-                                      seed=self._seed, _knows_gpus=True, **self._options)
+                                      seed=self._seed, _like_gpus=self._like_gpus, **self._options)
         announce(self.run, type(self.lightning_module).__name__, trainer.train_dataloader.loader,
                  trainer.accumulate_grad_batches)
         if self.run.averages:

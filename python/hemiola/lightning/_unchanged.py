@@ -25,6 +25,5 @@ def adapt_options(options: dict[str, Any]) -> dict[str, Any]:
     reject_unsupported({f"the strategy {given if isinstance(given, str) else type(given).__name__}":
                         (not is_data_parallel, NO_SHARDING)})
     strategy = Strategy()
-    strategy._gpus_in_script = (_count_devices(options.get("devices", 1))
-                                * options.get("num_nodes", 1))
+    strategy._like_gpus = _count_devices(options.get("devices", 1)) * options.get("num_nodes", 1)
     return options | {"strategy": strategy, "devices": 1, "num_nodes": 1}

@@ -20,10 +20,12 @@ from .._frameworks.environment import hide_launcher  # noqa: E402
 
 hide_launcher()
 
+from transformers import TrainingArguments  # noqa: E402
+
+from .._frameworks.arguments import let_arguments_follow_writer  # noqa: E402
 from ._adapt import adapt  # noqa: E402
-from ._output import let_arguments_follow_writer  # noqa: E402
 from ._trainer import Trainer  # noqa: E402
 
-let_arguments_follow_writer()
+let_arguments_follow_writer(TrainingArguments)
 
 __all__ = ["Trainer", "adapt"]

@@ -13,7 +13,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from transformers import TrainingArguments
 from transformers.integrations import MLflowCallback, TensorBoardCallback
 from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ProgressCallback
@@ -23,7 +22,7 @@ from .._base.paths import ANY_NAME, may_adopt
 from .._base.publish import follow, staging_folder, withdraw
 from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
-from .._runtime import trackers
+from .._runtime import place, trackers
 from .._runtime.encoding import damaged
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
@@ -34,22 +33,13 @@ def _is_integration(callback: Any) -> bool:
                for base in type(callback).__mro__)
 
 
-def let_arguments_follow_writer() -> None:
-    """The arguments are pickled, so they keep their class, and hold only a flag."""
-    def following(stock: property) -> property:
-        return property(lambda args: getattr(args, "_is_writer", True) and stock.__get__(args))
-
-    for name in "should_save", "should_log":
-        setattr(TrainingArguments, name, following(getattr(TrainingArguments, name)))
-
-
 class SingleWriter:
     _collectives: Collectives | None = None  # None before train(), when the process is alone
     _tracker_runs: dict[str, str] | None = None  # their ids, after on_train_begin
 
     def is_world_process_zero(self) -> bool:
         """Whether this node writes the files at present."""
-        return self.args._is_writer
+        return self._collectives.is_writer if self._collectives else place.writes_files()
 
     is_local_process_zero = is_world_process_zero
 
@@ -109,7 +99,6 @@ class SingleWriter:
             self.control = self.callback_handler.on_epoch_begin(self.args, self.state, self.control)
 
     def _on_writer_change(self, is_writer: bool) -> None:
-        self.args._is_writer = is_writer
         self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
         if is_writer:
             os.makedirs(self.args.output_dir, exist_ok=True)

@@ -35,7 +35,7 @@ from .._frameworks.embeddings import refuse_loading, warn_of_clipping
 from .._frameworks.environment import join_with_launcher
 from .._frameworks.named_sums import Term
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, announce, check_train_loader, like_gpus, warm_up
+from .._frameworks.step_loop import StepLoop, announce, check_train_loader, warm_up
 from .._runtime import place
 from ..torch._devices.transfers import float_or_double, is_asynchronous
 from ..torch._warm_up import tolerating_errors
@@ -66,7 +66,7 @@ def _use_own_device(args: transformers.TrainingArguments) -> None:
 
 def _keep_batch_of_gpus(args: transformers.TrainingArguments) -> None:
     """Several trainers may share their arguments, and a script may load them from a checkpoint."""
-    if gpus := like_gpus():
+    if gpus := place.like_gpus():
         args.gradient_accumulation_steps //= vars(args).get("_like_gpus", 1)
         args.gradient_accumulation_steps *= gpus
         args._like_gpus = gpus
@@ -112,7 +112,6 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         check_arguments(self.args)
         _use_own_device(self.args)
         _keep_batch_of_gpus(self.args)
-        self.args._is_writer = place.is_first_of_run()
         super().create_accelerator_and_postprocess()
         self._best_weights = BestWeights(self.args.output_dir)
         self._micro_batches_computed = 0
@@ -192,7 +191,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                 model, inputs, labels if labels is None else labels.clamp(1)))
 
     def _join(self) -> hemiola_torch.Run:
-        options = {"seed": self.args.seed, "_knows_gpus": True, **self._join_options}
+        options = {"seed": self.args.seed, "_like_gpus": place.like_gpus() or 1,
+                   **self._join_options}
         state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
         state += [self.accelerator.scaler] if self.accelerator.scaler else []
         state += [self.ref_model] if getattr(self.args, "sync_ref_model", False) else []  # in TRL

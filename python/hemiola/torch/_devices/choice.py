@@ -1,5 +1,6 @@
 """Chooses the device of a node, and notices if that of its previous process is gone."""
 
+import functools
 import os
 import warnings
 from pathlib import Path
@@ -9,9 +10,9 @@ import torch
 from ..._core import Error
 
 
+@functools.cache
 def local_rank() -> int:
-    """An adapter renames the first variable, to hide it from Accelerate."""
-    return int(os.environ.get("LOCAL_RANK", os.environ.get("HEMIOLA_LOCAL_RANK", 0)))
+    return int(os.environ.get("LOCAL_RANK", 0))
 
 
 def device() -> torch.device:
