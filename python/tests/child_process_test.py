@@ -106,9 +106,8 @@ def test_a_child_that_is_killed_counts_as_lost_and_one_that_is_frozen_does_not_o
     os.kill(killed, signal.SIGKILL)
     job.wait_until(lambda: "has lost its training process" in job.output)
     os.kill(frozen, signal.SIGSTOP)
-    for number in signal.SIGINT, signal.SIGTERM:
-        job.process.send_signal(number)
-    job.wait()
+    # The second signal ends the job at once.
+    wait_until(lambda: job.process.send_signal(signal.SIGINT) or job.process.poll() is not None)
     status = Path(f"/proc/{frozen}/stat")
     wait_until(lambda: not status.exists() or ") Z" in status.read_text())
 
