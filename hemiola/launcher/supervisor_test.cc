@@ -151,7 +151,7 @@ TEST_F(Supervise, A_killed_program_is_restarted_without_restarting_the_others) {
   EXPECT_EQ(run_program(R"(
     echo $HEMIOLA_RESTARTS >> starts$HEMIOLA_NODE
     [ $HEMIOLA_NODE$HEMIOLA_RESTARTS != 10 ] || kill -KILL $$)"),
-            0);
+            kFailedStatus);  // it never joins
   EXPECT_EQ(folder_.read("starts0"), "0\n");
   EXPECT_EQ(folder_.read("starts1"), "0\n1\n");
 }

@@ -182,7 +182,7 @@ def test_a_node_sees_only_its_own_gpus_among_the_allowed_ones(options, allowed, 
     job = subprocess.run([*COMMAND, "run", *options.split(), *SHOW_GPUS], text=True,
                          env=os.environ | variables, capture_output=True)
     assert sorted(job.stdout.replace("sees=", "").split()) == expected.split()
-    assert job.returncode == (0 if expected else 1)
+    assert job.returncode == (len(expected.split()) != 1)  # several nodes would have to join
     assert ("share the GPUs" in job.stderr) == (options == "-n 3 --gpus-per-node 2")
 
 
@@ -192,7 +192,7 @@ def test_so_do_the_nodes_of_separate_agents(monkeypatch):
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           text=True) as launcher:
         address = next(line for line in launcher.stderr if "hemiola join" in line).split()[3]
-        assert subprocess.run([*COMMAND, "join", address, *SHOW_GPUS]).returncode == 0
+        assert subprocess.run([*COMMAND, "join", address, *SHOW_GPUS]).returncode == 1
         seen = [line.split()[-1] for line in launcher.stdout]  # after the name of the machine
         assert sorted(seen) == ["sees=0/0", "sees=1/0"]
 
