@@ -470,6 +470,8 @@ void Fleet::on_message(Connection& from, Message message, Instant now) {
     from.channel.fail("it has not said who it is");
   } else if (const auto* proposal = std::get_if<Proposal>(&message)) {
     roster_.on_proposal(*proposal, now);
+    results_.set_writer_is_here(
+        std::ranges::any_of(roster_.membership().members, &Member::is_launchers));
     has_news_ = true;
   } else if (const auto* request = std::get_if<LinkRequest>(&message)) {
     forward(from, *request);

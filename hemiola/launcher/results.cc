@@ -199,6 +199,11 @@ std::vector<std::filesystem::path> Results::paths_meant_by(
 }
 
 // The file is not replaced, because a machine could then choose any, such as the script.
+void Results::set_writer_is_here(bool is_here) {
+  const auto now = std::filesystem::file_time_type::clock::now();
+  writer_here_since_ = is_here ? std::optional(writer_here_since_.value_or(now)) : std::nullopt;
+}
+
 std::string Results::find_outdated_file() const {
   const std::filesystem::path files = run_ + "/files";
   std::error_code error;
@@ -208,6 +213,8 @@ std::string Results::find_outdated_file() const {
     const std::filesystem::path name = at->path().lexically_relative(files);
     for (const std::filesystem::path& file : paths_meant_by(name)) {
       if (!is_outdated_by(file, at->path())) continue;
+      // An earlier writer's file may have arrived after the last writer has written this one.
+      if (writer_here_since_ && last_write_time(file, error) >= *writer_here_since_) continue;
       return fmt::format(
           "training is complete, but {} is not its result: no node was on this machine to write "
           "it, so the new one is {}; another machine has named the files in {}, so move only those "

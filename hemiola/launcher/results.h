@@ -43,6 +43,8 @@ class Results {
   void add_machine(const Status& status) {
     folders_.insert({status.working_directory, status.home});
   }
+  // Whether a node of this machine is a member, and thus the writer.
+  void set_writer_is_here(bool is_here);
   // Describes a file of this machine that could pass for a result, because it has the path at which
   // another machine has saved a newer one. Empty if there is none.
   std::string find_outdated_file() const;
@@ -61,6 +63,7 @@ class Results {
   const ProgressOf progress_of_;
   std::optional<Manifest> latest_offered_;
   std::set<std::pair<std::string, std::string>> folders_;  // working and home, of the machines
+  std::optional<std::filesystem::file_time_type> writer_here_since_;
 };
 
 }  // namespace hemiola::fleet

@@ -423,6 +423,21 @@ TEST_F(Uploads, A_delivered_file_is_copied_as_it_is_even_if_the_launcher_sees_it
   EXPECT_EQ(launcher_.read("run/files/weights"), "1");
 }
 
+TEST_F(Uploads, A_file_that_the_last_writer_has_written_here_is_not_outdated_by_a_late_upload) {
+  const auto now = fs::file_time_type::clock::now();
+  write(run_ + "/files/log", "of the earlier writer");
+  fs::last_write_time(run_ + "/files/log", now + std::chrono::hours(1));
+  write(machine_.path("log"), "of the last writer");
+  fs::last_write_time("log", now - std::chrono::hours(1));
+  results_.set_writer_is_here(true);
+  EXPECT_NE(results_.find_outdated_file(), "");
+  fs::last_write_time("log", fs::file_time_type::clock::now());
+  results_.set_writer_is_here(true);
+  EXPECT_EQ(results_.find_outdated_file(), "");
+  results_.set_writer_is_here(false);
+  EXPECT_NE(results_.find_outdated_file(), "");
+}
+
 TEST_F(Uploads, An_older_file_at_the_path_of_a_result_is_noticed_but_not_replaced) {
   write(run_ + "/files/out/model", "new");
   fs::last_write_time(run_ + "/files/out/model",
