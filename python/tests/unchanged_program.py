@@ -46,6 +46,8 @@ class SlowlyLoading(torch.optim.Adam):
 
 
 def trainer(accumulation, has_late_member=False):
+    """Its subclass and its callback do what those of popular tools do."""
+    import accelerate
     import transformers
 
     class Model(torch.nn.Linear):
@@ -53,9 +55,13 @@ def trainer(accumulation, has_late_member=False):
             return {"loss": torch.dropout(super().forward(x), 0.5, True).square().mean()}
 
     class Log(transformers.TrainerCallback):
+        def on_train_begin(self, args, *_, **__):
+            if args.should_save:
+                self.path = "log"
+
         def on_log(self, args, state, control, logs, **_):
             if args.should_save and "loss" in logs:
-                with open("log", "a") as file:
+                with open(self.path, "a") as file:
                     print(state.global_step, logs["loss"], file=file)
 
         def on_step_end(self, args, state, *_, **__):
@@ -67,6 +73,15 @@ def trainer(accumulation, has_late_member=False):
     class Custom(transformers.Trainer):
         def __init__(self, **options):
             transformers.Trainer.__init__(self, callbacks=[Log], **options)
+            self.tokens = 0
+
+        def create_accelerator_and_postprocess(self):
+            accelerate.state.AcceleratorState._reset_state(reset_partial_state=True)
+            super().create_accelerator_and_postprocess()
+
+        def compute_loss(self, model, inputs, **options):
+            self.tokens += inputs["x"].numel()
+            return super().compute_loss(model, inputs, **options)
 
     arguments = transformers.TrainingArguments(
         "output", per_device_train_batch_size=2, gradient_accumulation_steps=int(accumulation),

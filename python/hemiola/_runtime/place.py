@@ -11,8 +11,8 @@ from .. import _core
 from .._core import Error
 
 _CONTROL, _NOTES = "HEMIOLA_CONTROL_FD", "HEMIOLA_WORK_FD"
-_NO_WORKERS = ("give `hemiola run` the training script itself, as in `hemiola run -n gpu "
-               "--like-gpus {} python train.py`, or let the command start one process")
+_NO_WORKERS = ("pass `-n gpu`, so that a tool sees only one GPU, and in place of torchrun write "
+               "`hemiola run -n gpu --like-gpus {} python train.py`")
 _is_taken = False
 # Until the job has a writer, only one process may set up the output, so a replacement clears none.
 _writes_files = os.environ.get("HEMIOLA_IS_FIRST") != "0"

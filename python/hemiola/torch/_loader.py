@@ -42,11 +42,10 @@ def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | No
         # Indexing the tensors directly gives the same batch, many times faster.
         chosen = torch.from_numpy(np.array(indices, np.int64))
         return [tensor[chosen].contiguous() for tensor in dataset.tensors]
-    if load_many := getattr(dataset, "__getitems__", None):
-        examples = load_many(list(indices))
-    else:
-        examples = [dataset[index] for index in indices]
-    return (collate_fn or torch.utils.data.default_collate)(examples)
+    # A library may have replaced this class, to load the nested indices of its own sampler.
+    fetcher = torch.utils.data._utils.fetch._MapDatasetFetcher
+    return fetcher(dataset, True, collate_fn or torch.utils.data.default_collate,
+                   False).fetch(list(indices))
 
 
 class LoaderOptions(NamedTuple):

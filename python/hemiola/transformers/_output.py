@@ -5,6 +5,7 @@ recent action of Run.once(), and everything that must not be lost is written wit
 Before train() it is the run's first process, so that a replacement does not clear the output again.
 """
 
+import inspect
 import os
 import re
 import shutil
@@ -15,7 +16,7 @@ from typing import Any
 
 from transformers.integrations import MLflowCallback, TensorBoardCallback
 from transformers.trainer import TRAINER_STATE_NAME
-from transformers.trainer_callback import ProgressCallback
+from transformers.trainer_callback import CallbackHandler
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
 from .._base.paths import ANY_NAME, may_adopt
@@ -26,11 +27,17 @@ from .._runtime import place, trackers
 from .._runtime.encoding import damaged
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
+_NAMES_OF_WRITER = {"should_save", "should_log", "is_world_process_zero", "is_local_process_zero"}
 
 
 def _is_integration(callback: Any) -> bool:
     return any(base.__module__.startswith("transformers.integrations")
                for base in type(callback).__mro__)
+
+
+def _begins_only_on_writer(callback: Any) -> bool:
+    code = getattr(inspect.unwrap(callback.on_train_begin), "__code__", None)
+    return bool(code and _NAMES_OF_WRITER.intersection(code.co_names))
 
 
 class SingleWriter:
@@ -105,17 +112,19 @@ class SingleWriter:
             follow(self.args.output_dir, wait=False)
         if not is_writer or self._tracker_runs is None:
             return
-        # The progress bar and the integrations were initialized while this node was not the writer,
-        # so they are silent. Initialize them again.
+        # Callbacks that write were initialized while this node was not the writer, so they are
+        # silent. Initialize them again, as Trainer does when it resumes from a checkpoint.
         with trackers.continuing(self._tracker_runs):
             for callback in self.callback_handler.callbacks:
                 if isinstance(callback, TensorBoardCallback):
                     self._continue_tensorboard(callback, self._tracker_runs.get("tensorboard"))
-                if _is_integration(callback) or (isinstance(callback, ProgressCallback)
-                                                 and self.is_in_train):
+                if _is_integration(callback):
                     callback._initialized = False
-                    callback.on_train_begin(self.args, self.state, self.control, model=self.model,
-                                            processing_class=self.processing_class)
+                elif not (self.is_in_train and _begins_only_on_writer(callback)):
+                    continue
+                with patch_attributes(self.callback_handler, callbacks=[callback]):
+                    CallbackHandler.call_event(self.callback_handler, "on_train_begin", self.args,
+                                               self.state, self.control)
         self._keep_tracker_runs()
 
     def _continue_tensorboard(self, callback: TensorBoardCallback, folder: str | None) -> None:

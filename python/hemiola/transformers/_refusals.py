@@ -56,17 +56,19 @@ def _summary(value: Any) -> Any:
 def check_no_carried_state(trainer: transformers.Trainer) -> Iterator[None]:
     """Checks that a micro-batch leaves nothing in the trainer, which the other nodes would lack.
 
-    A counter is refused, because it decides what is computed: GRPO's selects among buffered
-    generations. Other values are usually only logged.
+    A counter of micro-batches is refused, because it decides what is computed: GRPO's selects among
+    buffered generations. Other values, such as counts of tokens, are usually only logged.
     """
     before = {name: _summary(value) for name, value in vars(trainer).items()}
     yield
-    changed = {f"{type(trainer).__name__}.{name}": value for name, value in vars(trainer).items()
+    changed = {f"{type(trainer).__name__}.{name}":
+               type(value) is int and _summary(value - 1) == before[name]
+               for name, value in vars(trainer).items()
                if name in before and _summary(value) != before[name]}
     reject_unsupported({f"the counter {name}": (
-        type(value) is int, "it assumes that a process computes every micro-batch in order, but "
+        is_counter, "it assumes that a process computes every micro-batch in order, but "
         "each node computes only some; in a trainer of your own, use self.state.global_step")
-        for name, value in changed.items()})
+        for name, is_counter in changed.items()})
     for name in changed:
         warnings.warn(f"{name} changes in each micro-batch, so it covers only those of this node; "
                       "the training must not depend on it", stacklevel=1)

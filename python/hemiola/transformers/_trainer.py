@@ -15,6 +15,7 @@ from typing import Any
 
 import torch
 import transformers
+from accelerate import PartialState
 from accelerate.utils import send_to_device
 from transformers.trainer import TRAINER_STATE_NAME
 from transformers.trainer_callback import ExportableState
@@ -108,6 +109,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def create_accelerator_and_postprocess(self) -> None:
         """Trainer's __init__() calls this first, also if a subclass has bypassed the one above."""
+        PartialState(cpu=self.args.use_cpu)  # a subclass may have reset it
         check_class(type(self))
         check_arguments(self.args)
         _use_own_device(self.args)
