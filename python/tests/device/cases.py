@@ -182,12 +182,12 @@ def test_a_loss_that_leaks_into_another_optimizer_is_noticed_without_a_wait(leak
     with refusal if leaks else contextlib.nullcontext(), join(model, optimizers) as run:
         for step in run.loader(range(micro_batches), micro_batches, 1):
             for _ in step:
-                waits = counters.waits
+                waits = counters.waits_of_program
                 model(x).backward()
                 if not leaks:
                     optimizers[1].zero_grad(set_to_none=False)
                 model[1](x).backward()
-                assert counters.waits == waits
+                assert counters.waits_of_program == waits
     assert not model[0].weight._backward_hooks
 
 

@@ -455,9 +455,9 @@ def costs_of_buffers(*depths):
     torch.use_deterministic_algorithms(False)
 
     def costs_of(function, *arguments):
-        launches, waits = counters.launches, counters.waits
+        launches, waits = counters.launches, counters.waits_of_program
         function(*arguments)
-        return counters.launches - launches, counters.waits - waits
+        return counters.launches - launches, counters.waits_of_program - waits
 
     def costs_with(layers):
         model = nn.ModuleList(nn.BatchNorm2d(64, momentum=[0.1, None][layer % 2],
