@@ -21,8 +21,8 @@ def _name_in_use() -> str:
 
 def require_package_of_program() -> None:
     if _IS_GUESS and _NAME == "lightning" and "pytorch_lightning" in sys.modules:
-        raise Error("the strategy has been made for the package lightning; import "
-                    "pytorch_lightning before hemiola.lightning")
+        raise Error("both lightning and pytorch_lightning are imported; import the one whose "
+                    "Trainer you use before hemiola.lightning")
 
 
 _NAME = _name_in_use()
