@@ -15,8 +15,8 @@ MODEL_PAGES = [page for page in sorted((ROOT / "docs/models").glob("*.md"))
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs/python").glob("*.md")), *MODEL_PAGES]
 TORCH_PAGES = [page for page in PAGES if re.search(  # torch_pages_test.py runs these
     r"(?m)^(import|from) hemiola\.(torch|accelerate|transformers|lightning)", page.read_text())]
-OTHER_PAGES = [page for page in PAGES
-               if page not in TORCH_PAGES and page.name != "ray.md"]  # ray_test.py runs that
+OTHER_PAGES = [page for page in PAGES  # the two others have suites of their own
+               if page not in TORCH_PAGES and page.name not in ("ray.md", "unchanged.md")]
 
 
 def run_commands(code):

@@ -268,7 +268,9 @@ def test_the_commands_of_a_manifest_work_together(hemiola, name):
                                       env={token["name"]: "0123456789abcdef" * 4 + "\n",
                                            "JOB_COMPLETION_INDEX": "40"}))
         stderr = [pod.communicate(timeout=60)[1] for pod in pods]
-        assert [pod.returncode for pod in pods] == [0, 0], stderr
+        code = int(name.startswith("python"))  # the empty script runs, but never joins
+        assert ("on each node separately" in stderr[0]) == code, stderr
+        assert [pod.returncode for pod in pods] == [code, code], stderr
     finally:
         for pod in pods:
             kill_and_wait(pod)
