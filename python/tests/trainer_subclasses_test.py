@@ -160,6 +160,17 @@ def test_a_subclass_that_collects_values_in_an_unknown_attribute_gets_a_warning(
         alone(transformers_program.make(adapt(Collecting), max_steps=1))
 
 
+def test_a_file_that_a_subclass_writes_before_the_checkpoint_stays_in_it():
+    class Noting(transformers.Trainer):
+        def _save_checkpoint(self, *arguments):
+            Path("output/checkpoint-1").mkdir()
+            Path("output/checkpoint-1/note").touch()
+            super()._save_checkpoint(*arguments)
+
+    alone(transformers_program.make(adapt(Noting), max_steps=1))
+    assert all(Path("output/checkpoint-1", name).exists() for name in ("note", "optimizer.pt"))
+
+
 @pytest.mark.parametrize("method", ["get_batch_samples", "_inner_training_loop"])
 def test_a_loop_that_a_library_has_replaced_on_the_base_class_is_refused(monkeypatch, method):
     monkeypatch.setattr(transformers.Trainer, method, lambda *_: None)

@@ -160,6 +160,10 @@ class SingleWriter:
                       patch_attributes(self.state, best_model_checkpoint=None)):
                     save(model, trial)
                 self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
+                for path in Path(output_dir, name).glob("*"):  # a subclass may have written first
+                    if not (staging / name / path.name).exists():
+                        copy = shutil.copytree if path.is_dir() else shutil.copy2
+                        copy(path, staging / name / path.name)
             before = set(os.listdir(output_dir))
             rotate_checkpoints(output_dir, self.args.save_total_limit,
                                self.state.best_model_checkpoint, use_mtime=True)
