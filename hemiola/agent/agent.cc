@@ -566,7 +566,7 @@ class Agent {
     if (startup.user_program && (*has_neighbours_ || rank > 0 || options_.gpus_per_node > 0))
       command.prepare = [this, rank] { gpus_.confine(rank); };
     if (startup.user_program) {
-      command.variables["PYTHONPATH"] = with_python_hook(folder_.path(), environment());
+      command.variables.merge(variables_for_python_hook(environment()));
       command.variables["HEMIOLA_IS_FIRST"] = startup.is_first_of_run() ? "1" : "0";
       command.variables["HEMIOLA_LIKE_GPUS"] = std::to_string(startup.number("job.like_gpus"));
     }

@@ -1,7 +1,11 @@
 #include "hemiola/agent/python_hook.h"
 
+#include <fmt/format.h>
+
 #include <filesystem>
 
+#include "hemiola/control/private_folder.h"
+#include "hemiola/unstable/core/hash.h"
 #include "hemiola/unstable/io/publish.h"
 
 namespace hemiola::fleet {
@@ -39,12 +43,18 @@ except ImportError as error:
 
 }  // namespace
 
-std::string with_python_hook(const std::string& folder, Environment environment) {
-  // python/hemiola/_runtime/place.py expects it beside the agent's socket.
-  const std::string own = folder + "/python", users = environment["PYTHONPATH"];
-  if (std::error_code error; std::filesystem::create_directory(own, error))
-    publish_file(own + "/sitecustomize.py", kHook);
-  return users.empty() ? own : own + ":" + users;
+// A script's descendants may outlive the job with this path. If the folder were removed, another
+// user could make one of that name.
+Environment variables_for_python_hook(Environment environment) {
+  const std::string folder = fmt::format("{}/python-{:x}", folder_of_user(), hash_bytes(kHook));
+  std::error_code error;
+  if (const std::string file = folder + "/sitecustomize.py";
+      !std::filesystem::exists(file, error)) {
+    std::filesystem::create_directory(folder, error);
+    publish_file(file, kHook);
+  }
+  const std::string users = environment["PYTHONPATH"];
+  return {{"HEMIOLA_HOOK", folder}, {"PYTHONPATH", users.empty() ? folder : folder + ":" + users}};
 }
 
 }  // namespace hemiola::fleet

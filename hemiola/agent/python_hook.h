@@ -4,13 +4,11 @@
 // because their interpreter may be any, such as that of `uv run`.
 #pragma once
 
-#include <string>
-
 #include "hemiola/unstable/launch.h"
 
 namespace hemiola::fleet {
 
-// Writes the file below the agent's `folder`, and returns the nodes' PYTHONPATH. Throws Error.
-std::string with_python_hook(const std::string& folder, Environment environment);
+// Writes the file, and returns the variables that a node needs for it. Throws Error.
+Environment variables_for_python_hook(Environment environment);
 
 }  // namespace hemiola::fleet

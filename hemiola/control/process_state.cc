@@ -59,6 +59,8 @@ std::string ProcessState::end_message() const {
   if (signal != 0) return fmt::format("{} (process {}) was ended by {}", name, pid, end_summary());
   if (lost_with_machine) return name + " was lost with its machine";
   if (ending() == Ending::left) return name + " has left";
+  if (ending() == Ending::never_joined)
+    return name + " has ended without joining the job, and may have written files of its own";
   if (ending() == Ending::lost && !report.outcome) return name + " has lost its training process";
   const bool in_job = exit_code == 0 && ending() == Ending::crashed;
   return fmt::format("{} ended with {}{}", name, end_summary(),

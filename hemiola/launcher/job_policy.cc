@@ -95,20 +95,24 @@ JobPolicy::Actions JobPolicy::update(std::span<const ProcessState> processes,
   }
   if (!is_ending()) restart_nodes(processes, now, actions);
 
-  const bool is_overdue =
-      never_joined_ > 0 || has_lasted(nodes_[0].since.started, kJoinWarningTime, now);
-  const bool may_have_peers = options_.nodes > 1 || options_.survives;
-  if (is_overdue && may_have_peers && std::exchange(may_warn_of_no_join_, false)) {
-    actions.notices.push_back(
-        never_joined_ > 0
-            ? fmt::format("warning: the program has not joined the job, so its processes work "
-                          "separately; to train one model, {}",
-                          kHowToJoin)
-            : fmt::format("the program has not joined the job after {}; unless it is still "
-                          "loading, {}",
-                          human_seconds(kJoinWarningTime.seconds()), kHowToJoin));
-  }
+  if (options_.nodes > 1 || options_.survives) warn_of_no_join(processes, now, actions);
   return actions;
+}
+
+void JobPolicy::warn_of_no_join(std::span<const ProcessState> processes, Instant now,
+                                Actions& actions) {
+  if (std::ranges::contains(processes, Ending::never_joined, &ProcessState::ending) &&
+      !std::exchange(has_warned_of_separate_work_, true)) {
+    actions.notices.push_back(
+        fmt::format("warning: a node's command has not joined the job, so it has worked "
+                    "separately; to train one model, {}",
+                    kHowToJoin));
+  } else if (has_lasted(nodes_[0].since.started, kJoinWarningTime, now) &&
+             std::exchange(may_warn_of_no_join_, false)) {
+    actions.notices.push_back(
+        fmt::format("the program has not joined the job after {}; unless it is still loading, {}",
+                    human_seconds(kJoinWarningTime.seconds()), kHowToJoin));
+  }
 }
 
 void JobPolicy::observe(const ProcessState& p, Instant now) {

@@ -101,6 +101,7 @@ class JobPolicy {
     Instant unresolved_at;   // of its entry in unresolved_
   };
 
+  void warn_of_no_join(std::span<const ProcessState> processes, Instant now, Actions& actions);
   bool is_proven(const ProcessState& p) const;
   bool is_member(const ProcessState& p) const;
   bool is_active(const ProcessState& p) const;
@@ -133,6 +134,7 @@ class JobPolicy {
   Instant faults_count_from_;  // the time of the signal, unless the job had failed by then
   bool kills_all_ = false, has_signalled_program_ = false;
 
+  bool has_warned_of_separate_work_ = false;
   uint32_t never_joined_ = 0;  // nodes whose program has succeeded without the job
   bool may_warn_of_no_join_ = true;
 

@@ -166,6 +166,8 @@ TEST_F(Supervise, A_crash_and_failed_restarts_cost_only_their_node) {
       *) touch back; sleep 1000;;
     esac)"),
             0);
+  EXPECT_TRUE(printed_.contains("node 1 has ended without joining the job")) << printed_;
+  EXPECT_TRUE(printed_.contains("must keep the PYTHONPATH")) << printed_;
 }
 
 TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {

@@ -118,6 +118,13 @@ def test_the_batch_of_a_loop_of_its_own_cannot_be_multiplied():
     assert job.wait() == 1 and "give the whole job's batch yourself" in job.output
 
 
+def test_the_hook_stays_in_a_private_folder_for_what_outlives_the_job():
+    script = write_script("import os; open('path', 'w').write(os.environ['PYTHONPATH'])")
+    assert Job(script, nodes=1).wait() == 0
+    folder = Path(Path("path").read_text().split(os.pathsep)[0])
+    assert (folder / "sitecustomize.py").exists() and folder.parent.stat().st_mode & 0o077 == 0
+
+
 def test_the_users_sitecustomize_runs_and_children_of_the_node_get_only_that():
     os.mkdir("own")
     write_script("import builtins; builtins.is_customised = True", "own/sitecustomize.py")

@@ -49,8 +49,8 @@ def require_same_epoch_length(saved: str, current: str) -> None:
     """After a resume with another length, the framework's counters could end its loop early."""
     if saved != current:
         raise Error(f"the job has epochs of {saved}, but this process has {current}; resume with "
-                    "the same number of examples, batch size and accumulation, or start a new job "
-                    "from the framework's own checkpoint")
+                    "the same number of examples, batch size, accumulation and --like-gpus, or "
+                    "start a new job from the framework's own checkpoint")
 
 
 @contextmanager

@@ -61,7 +61,7 @@ def take() -> None:
     # What this process starts is no node, and stays as it is.
     del os.environ[_CONTROL]
     os.environ.pop("HEMIOLA_LIKE_GPUS", None)
-    hook = os.path.join(os.path.dirname(agent), "python")  # see hemiola/agent/python_hook.cc
+    hook = os.environ.get("HEMIOLA_HOOK", "")
     paths = [path for path in os.environ.pop("PYTHONPATH", hook).split(os.pathsep) if path != hook]
     if paths:
         os.environ["PYTHONPATH"] = os.pathsep.join(paths)
@@ -87,7 +87,8 @@ def _receive_descriptors(address: str) -> None:
         received = [descriptor for _ in range(2) for descriptor in socket.recv_fds(agent, 1, 1)[1]]
     if len(received) != 2:
         raise Error("another process of the command has already taken this node's place in the "
-                    f"job, and only one can train; {_NO_WORKERS.format('N')}")
+                    "job; give each training a `hemiola run` of its own, and if these are workers "
+                    f"of one training, {_NO_WORKERS.format('N')}")
     for name, descriptor in zip((_CONTROL, _NOTES), received):
         if _is_inherited_copy(os.environ.get(name, ""), descriptor):
             os.close(descriptor)
