@@ -103,15 +103,6 @@ Job::Decision Job::after_attempt() const {
     again.machines = roster_.unready_machines();
   const Flags& flags = roster_.common_startup().flags;
   const bool differs = flags.resumes_own_checkpoint && has_failure(result, ErrorCode::differs);
-  const bool relies_on_others = is_open_to_machines() && options_.own_nodes == 0u;
-  const bool has_other_machine = config_.survives() && (roster_.slots() > 0 || relies_on_others);
-  if (differs && !has_other_machine) {
-    result.failures.back().text += fmt::format(
-        "\n  the job stops at its checkpoint {}; pass --resume to continue from there, either as "
-        "before or with the change",
-        flags.resume.path);
-    return exit_with(result);
-  }
   const bool has_lost_machines =
       result.exit_code == kRetryStatus
           ? !has_failure(result, ErrorCode::disk_full)
@@ -120,6 +111,15 @@ Job::Decision Job::after_attempt() const {
   const bool new_machines_would_help =
       is_open_to_machines() && (has_lost_machines || differs || roster_.has_broken_machines());
   if (new_machines_would_help || !again.machines.empty()) result.outlook = Outlook::good;
+  const bool relies_on_others = is_open_to_machines() && options_.own_nodes == 0u;
+  const bool has_other_machine = config_.survives() && (roster_.slots() > 0 || relies_on_others);
+  if (differs && (!has_other_machine || result.outlook == Outlook::none)) {
+    result.failures.back().text += fmt::format(
+        "\n  the job stops at its checkpoint {}; pass --resume to continue from there, either as "
+        "before or with the change",
+        flags.resume.path);
+    return exit_with(result);
+  }
   if (result.outlook == Outlook::none) return exit_with(result);
   again.newer_checkpoint = inputs_.checkpoint_since(unseen_checkpoints_);
   const bool has_checkpoint = again.newer_checkpoint || flags_.resume.number > 0;
