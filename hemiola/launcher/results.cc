@@ -198,12 +198,12 @@ std::vector<std::filesystem::path> Results::paths_meant_by(
   return paths;
 }
 
-// The file is not replaced, because a machine could then choose any, such as the script.
 void Results::set_writer_is_here(bool is_here) {
   const auto now = std::filesystem::file_time_type::clock::now();
   writer_here_since_ = is_here ? std::optional(writer_here_since_.value_or(now)) : std::nullopt;
 }
 
+// The file is not replaced, because a machine could then choose any, such as the script.
 std::string Results::find_outdated_file() const {
   const std::filesystem::path files = run_ + "/files";
   std::error_code error;
