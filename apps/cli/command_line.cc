@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "cli/flag_values.h"
+#include "hemiola/exact_steps.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/nearest.h"
 #include "job/catalogue.h"
@@ -86,11 +87,18 @@ void add_fleet_options(CLI::App& app, Command& command) {
       ->type_name("PORT");
 }
 
-void add_gpus_per_node(CLI::App& app, Command& command) {
+void add_gpu_options(CLI::App& app, Command& command) {
   app.add_option("--gpus-per-node", command.launching.gpus_per_node,
                  "GPUs that each node sees (default: 1, or all if it is alone on its machine)")
       ->check(CLI::Range(1U, 255U))
       ->type_name("N");
+  app.add_option("--micro-batches-at-once", command.launching.micro_batches_at_once,
+                 "micro-batches that a node with a larger GPU computes as one: a number for all "
+                 "nodes of a machine, or one for each (default: 1)")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(CLI::Range(1U, kMostAtOnce))
+      ->type_name("K[,K...]");
 }
 
 void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
@@ -151,7 +159,7 @@ void add_join_options(CLI::App& app, Command& command) {
   app.get_option("job")->description(
       "the launcher's HOST:PORT; or the file or name of a job on this machine");
   add_fleet_options(app, command);
-  add_gpus_per_node(app, command);
+  add_gpu_options(app, command);
   app.add_option("--announce", command.joining.announce,
                  "address at which the other machines reach this one's --port")
       ->type_name("HOST[:PORT]");
@@ -443,6 +451,16 @@ void fill_what_if_question(Command& command, const RawArguments& raw, const CLI:
   }
 }
 
+void require_size_for_each(const LaunchOptions& launching, size_t nodes) {
+  const size_t sizes = launching.micro_batches_at_once.size();
+  if (sizes == 0 || (nodes > 0 && (sizes == 1 || sizes == nodes))) return;
+  throw Error(
+      fmt::format("--micro-batches-at-once has {} number{}, but the command starts {} node{} on a "
+                  "machine; give "
+                  "one for all or one for each, and give a machine that joins its own",
+                  sizes, sizes == 1 ? "" : "s", nodes, nodes == 1 ? "" : "s"));
+}
+
 void apply_fleet_options(Command& command, const RawArguments& raw) {
   LaunchOptions& launching = command.launching;
   launching.hosts = parse_hosts(raw.hosts, raw.nodes);
@@ -452,6 +470,9 @@ void apply_fleet_options(Command& command, const RawArguments& raw) {
   launching.job_words.insert(launching.job_words.end(), command.overrides.begin(),
                              command.overrides.end());
   command.nodes_option = raw.nodes;
+  const size_t machines = std::max<size_t>(std::set(std::from_range, launching.hosts).size(), 1);
+  const size_t nodes = raw.nodes.value_or(std::max<size_t>(launching.hosts.size(), 1));
+  require_size_for_each(launching, (nodes + machines - 1) / machines);
   if (!raw.started_by.empty()) launching.task = SchedulerTask{raw.started_by};
   if (launching.task || (raw.nodes == 0u && !launching.listen.empty())) launching.own_nodes = 0;
   if (raw.nodes ? raw.nodes != launching.own_nodes : !launching.hosts.empty()) {
@@ -520,7 +541,7 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
                   "package, `gpu` means one per GPU")
       ->check(CLI::Range(0, 1024))
       ->type_name("N");
-  add_gpus_per_node(*run, command);
+  add_gpu_options(*run, command);
   run->add_option("--like-gpus", raw.like_gpus,
                   "keep the batch that a Trainer or Lightning script has on N GPUs (job.like_gpus)")
       ->check(CLI::Range(1, 100'000))
@@ -613,6 +634,10 @@ std::optional<EarlyExit> check_target(Command& command) {
     return EarlyExit{2,
                      "hemiola: name the job's file or its name, or the run's folder with --out\n"};
   }
+  if (!command.launching.micro_batches_at_once.empty()) {
+    return EarlyExit{
+        2, "hemiola: --micro-batches-at-once is for `hemiola run` and `hemiola join ADDRESS`\n"};
+  }
   const auto is_no_setting = [](const std::string& word) { return word.find('=') == word.npos; };
   if (command.verb == Verb::join && std::ranges::any_of(command.overrides, is_no_setting)) {
     return EarlyExit{2, "hemiola: the launcher's address needs its port, as in `hemiola join " +
@@ -640,6 +665,7 @@ Command for_joining_launcher(Command command) {
   }
   command.verb = Verb::join_launcher;
   command.joining.nodes = command.nodes.count;
+  require_size_for_each(command.launching, command.nodes.count);
   return command;
 }
 

@@ -550,6 +550,17 @@ class Agent {
     flags.terminal = flags.colour = false;  // the launcher draws the progress bar
   }
 
+  // See python/hemiola/torch/_at_once.py. A machine or process that comes later must not fail a
+  // job.
+  std::string at_once_for(const StartupMessage& startup, uint32_t slot) const {
+    const std::vector<uint32_t>& sizes = options_.micro_batches_at_once;
+    const bool comes_later = (dials_launcher() && !options_.scheduler_job) ||
+                             startup.place.joins_later || startup.flags.resumes_own_checkpoint;
+    const size_t at = sizes.size() == 1 ? 0 : slot;
+    return fmt::format("{} {} {}/at_once{}", at < sizes.size() ? sizes[at] : 1,
+                       comes_later ? "warn" : "refuse", folder_.path(), slot);
+  }
+
   // A launcher sends no variables, because with one such as LD_PRELOAD it could run its own code.
   NodeCommand command_for(const StartupMessage& startup, uint32_t slot) {
     const uint32_t rank = local_ranks_ ? local_ranks_->of_slot(slot) : slot;
@@ -568,6 +579,7 @@ class Agent {
     if (startup.user_program) {
       command.variables.merge(variables_for_python_hook(environment()));
       command.variables["HEMIOLA_IS_FIRST"] = startup.is_first_of_run() ? "1" : "0";
+      command.variables["HEMIOLA_AT_ONCE"] = at_once_for(startup, slot);
       command.variables["HEMIOLA_LIKE_GPUS"] = std::to_string(startup.number("job.like_gpus"));
     }
     if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();

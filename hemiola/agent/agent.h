@@ -21,8 +21,9 @@ struct AgentOptions {
   bool lacks_command = false;  // so the job is a built-in model, or the launcher shares its command
   bool asks = false;           // on standard input, before it accepts a shared command
   uint32_t slots = 1;
-  uint32_t gpus_per_node = 0;  // see LaunchOptions
-  bool is_launchers = false;   // see HostSetup
+  uint32_t gpus_per_node = 0;                        // see LaunchOptions
+  std::vector<uint32_t> micro_batches_at_once = {};  // likewise
+  bool is_launchers = false;                         // see HostSetup
   // Of the gateway, as peers reach it. Without a host, it is the one that reaches the launcher.
   net::Address address;
   bool is_announced = false;

@@ -72,6 +72,7 @@ int run_bridge(fleet::AgentOptions agent) {
   agent.name = setup.name;
   agent.slots = setup.slots;
   agent.gpus_per_node = setup.gpus_per_node;
+  agent.micro_batches_at_once = setup.micro_batches_at_once;
   agent.is_launchers = setup.is_launchers;
   agent.address = net::Address::parse(setup.listen);
   net::Listener gateway = net::Listener::open(setup.listen);
@@ -114,6 +115,7 @@ int join_launcher(const JoinOptions& options, const LaunchOptions& launching) {
                             .asks = options.asks,
                             .slots = options.nodes,
                             .gpus_per_node = launching.gpus_per_node,
+                            .micro_batches_at_once = launching.micro_batches_at_once,
                             .is_announced = !options.announce.empty()};
   if (options.address == "-") return run_bridge(std::move(agent));
   agent.token = take_token(options.token_file);

@@ -304,7 +304,11 @@ struct HostSetup {
   uint32_t slots = 0;
   bool is_launchers = false;  // it is on the launcher's machine, for the nodes of -n
   uint32_t gpus_per_node = 0;
-  auto fields() { return std::tie(token, key, name, listen, slots, is_launchers, gpus_per_node); }
+  std::vector<uint32_t> micro_batches_at_once = {};
+  auto fields() {
+    return std::tie(token, key, name, listen, slots, is_launchers, gpus_per_node,
+                    micro_batches_at_once);
+  }
 };
 
 using Message =

@@ -8,9 +8,10 @@ namespace hemiola {
 
 std::string_view to_string(ErrorCode code) {
   static constexpr std::string_view kNames[] = {
-      "invalid_input", "incompatible", "interrupted",   "diverged",  "disk_full", "unavailable",
-      "other_job",     "cut_off",      "state_lost",    "rows_lost", "removed",   "left",
-      "job_over",      "job_failed",   "out_of_memory", "differs",   "faulty",    "disputed"};
+      "invalid_input", "incompatible", "interrupted", "diverged",        "disk_full",
+      "unavailable",   "other_job",    "cut_off",     "state_lost",      "rows_lost",
+      "removed",       "left",         "job_over",    "job_failed",      "out_of_memory",
+      "differs",       "faulty",       "disputed",    "too_many_at_once"};
   static_assert(std::size(kNames) == static_cast<size_t>(kLastErrorCode) + 1);
   return kNames[static_cast<size_t>(code)];
 }
@@ -28,6 +29,7 @@ int exit_code(ErrorCode code) {
     case ErrorCode::state_lost:
     case ErrorCode::rows_lost:
     case ErrorCode::removed:
+    case ErrorCode::too_many_at_once:
       return kRetryStatus;
     case ErrorCode::invalid_input:
     case ErrorCode::incompatible:

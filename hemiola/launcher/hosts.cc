@@ -64,7 +64,8 @@ Hosts::Hosts(const LaunchOptions& options, uint32_t nodes, const std::string& to
       hosts_.push_back({{.token = token,
                          .name = name,
                          .is_launchers = is_local,
-                         .gpus_per_node = options.gpus_per_node}});
+                         .gpus_per_node = options.gpus_per_node,
+                         .micro_batches_at_once = options.micro_batches_at_once}});
     ++hosts_[host_at(name)].setup.slots;
   }
   if (options.is_local()) return;
@@ -132,6 +133,7 @@ void Hosts::become_agent(const HostSetup& setup, net::Fd parent) const try {
                            .lacks_command = options_.command.empty(),
                            .slots = setup.slots,
                            .gpus_per_node = setup.gpus_per_node,
+                           .micro_batches_at_once = setup.micro_batches_at_once,
                            .is_launchers = setup.is_launchers,
                            .address = listens ? net::Address::parse(setup.listen) : net::Address()};
   ::_exit(run_child_agent(agent,

@@ -309,6 +309,10 @@ JobPolicy::Result::Outlook JobPolicy::outlook() const {
   using enum Result::Outlook;
   const auto any = [this](const auto& holds) { return std::ranges::any_of(unresolved_, holds); };
   if (signal_ != 0 || success_ != Ending::none) return none;
+  const auto will_take_fewer = [](const auto& p) {
+    return p.reported(ErrorCode::too_many_at_once);
+  };
+  if (options_.replaces_only_node && any(will_take_fewer)) return good;
   // A machine of a fleet may be to blame for a crash at the start, as for a later one.
   const auto has_crashed_there = [](const auto& p) {
     return p.is_fault() && p.signal != 0 && !p.host.empty();

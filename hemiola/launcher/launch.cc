@@ -79,6 +79,7 @@ int run_task(const EngineConfig& config, const LaunchOptions& options, const std
                                     .lacks_command = own.command.empty(),
                                     .slots = options.own_nodes.value_or(1),
                                     .gpus_per_node = options.gpus_per_node,
+                                    .micro_batches_at_once = options.micro_batches_at_once,
                                     .patience = config.cluster.join_timeout,
                                     .scheduler_job = options.task->job},
                                    fleet::address_for_tasks(options), options.port);

@@ -222,6 +222,7 @@ Json node_data(Processes processes, const JobTotals& totals, const TimeGrid& gri
       {"activity_seconds", short_numbers(node.usage.seconds)},
       {"examples", short_number(node.usage.examples)},
       {"speed", short_number(NodeTotals::ratio(node.step_times.examples, node.step_times.seconds))},
+      {"at_once", node.step_times.micro_batches_at_once},
       {"bytes_sent", short_number(node.process.bytes_sent)},
       {"memory_bytes", short_number(memory_bytes)},
       {"waited_seconds", peer_values(node, [](const Peer& p) { return p.waited_seconds; })},

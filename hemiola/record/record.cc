@@ -121,6 +121,7 @@ void StepTimes::add(const StepTimes& other, double factor) {
   copying_seconds += factor * other.copying_seconds;
   checking_seconds += factor * other.checking_seconds;
   micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
+  if (other.micro_batches_at_once > 0) micro_batches_at_once = other.micro_batches_at_once;
   blocks += factor * other.blocks;
   stalls += factor * other.stalls;
   longest_stall = std::max(longest_stall, other.longest_stall);

@@ -46,6 +46,7 @@ constexpr NumberField<StepTimes> kStepFields[] = {
     {"copying_seconds", &StepTimes::copying_seconds},
     {"checking_seconds", &StepTimes::checking_seconds},
     {"micro_batches_per_step", &StepTimes::micro_batches_per_step},
+    {"micro_batches_at_once", &StepTimes::micro_batches_at_once},
     {"blocks", &StepTimes::blocks},
     {"stalls", &StepTimes::stalls},
     {"longest_stall", &StepTimes::longest_stall}};

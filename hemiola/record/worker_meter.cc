@@ -143,11 +143,14 @@ void WorkerMeter::end_step(size_t examples, Instant now, size_t count) {
   follows_micro_batch_ = true;
 }
 
-void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now) {
+void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now,
+                                    uint32_t most_at_once) {
   const std::lock_guard lock(mutex_);
   advance(now);
   double& per_step = reading_.step_times.micro_batches_per_step;
   per_step = std::max<double>(per_step, in_step);
+  double& at_once = reading_.step_times.micro_batches_at_once;
+  at_once = std::max<double>(at_once, most_at_once);
   const auto count = static_cast<double>(optimizer_steps);
   // A process that joins or resumes has had no part in the batches before its first.
   double& batches = reading_.step_times.batches;

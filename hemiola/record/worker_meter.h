@@ -57,7 +57,8 @@ class WorkerMeter {
   // A micro-batch counts as a step of its own. If `optimizer_steps` batches have ended since the
   // previous one, the computing in between is the optimizer's. `in_step` is the number of
   // micro-batches in the current batch, on all nodes.
-  void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
+  void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now,
+                         uint32_t most_at_once = 1);
   // A device runs a micro-batch behind the program, and has taken this long for the latest. A step
   // then takes at least that, and a wait of that length between two steps is not the optimizer's.
   void set_time_on_device(Duration time);

@@ -18,11 +18,11 @@ Loop<uint64_t> ExactSteps::steps(uint64_t count, std::string data) {
       [&loop = worker_->steps, begun] { loop.leave(begun.get()); });
 }
 
-Loop<uint32_t> ExactSteps::micro_batches(uint32_t count) {
-  return Loop<uint32_t>([&worker = *worker_, count, begun = false]() mutable {
+Loop<uint32_t> ExactSteps::micro_batches(uint32_t count, uint32_t most_at_once) {
+  return Loop<uint32_t>([&worker = *worker_, count, most_at_once, begun = false]() mutable {
     if (std::exchange(begun, true)) return worker.micro_batches.next();
     worker.steps.before_micro_batches();
-    return worker.micro_batches.first(count);
+    return worker.micro_batches.first(count, most_at_once);
   });
 }
 
@@ -30,6 +30,7 @@ bool ExactSteps::contribute(const Contribution& contribution) {
   return worker_->micro_batches.contribute(contribution);
 }
 
+uint32_t ExactSteps::at_once() const { return worker_->micro_batches.at_once(); }
 bool ExactSteps::is_audit() const { return worker_->micro_batches.is_audit(); }
 
 std::span<float> ExactSteps::result(size_t tensor) const {

@@ -12,12 +12,17 @@ namespace {
 // A node that always arrives last may never be measured.
 constexpr uint32_t kMostWarmUpSteps = 8;
 
+auto indices_of(MicroBatches of) {
+  require_well_formed(of.count > 0 && of.count <= kMostAtOnce && of.first < of.first + of.count);
+  return of.indices();
+}
+
 }  // namespace
 
 void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now) {
   bool are_measured = true;
   for (NodeId node{0}; node.value < nodes_; ++node.value) {
-    sample_.nodes[node.value].micro_batch_seconds = estimates.speed_of(node).seconds();
+    sample_.nodes[node.value].micro_batch_seconds = estimates.seconds_each(node);
     are_measured = are_measured && estimates.speed_of(node).settled() > 0;
   }
   sample_.is_untypical =
@@ -37,10 +42,10 @@ void Coordinator::report_step(const auto& estimates, bool has_ended, Instant now
 }
 
 Coordinator::Coordinator(const Options& options, const Accumulator& accumulator,
-                         Duration& usual_step, const std::vector<Member>& members,
+                         LeadersMemory& memory, const std::vector<Member>& members,
                          ClusterLink cluster)
     : options_(options),
-      usual_step_(usual_step),
+      memory_(memory),
       accumulator_(accumulator),
       nodes_(static_cast<uint32_t>(members.size())),
       cluster_(std::move(cluster)),
@@ -85,9 +90,9 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       break;
     case Kind::micro_batches_added:
       for (MicroBatchReport& report : decode<MicroBatchesAdded>(message.body).reports) {
-        scheduler_.on_report(message.from, report.index, now);
+        scheduler_.on_report(message.from, report.of, now);
+        sample_.nodes[message.from.value].micro_batches += report.of.count;
         add_report(message.from, std::move(report));
-        ++sample_.nodes[message.from.value].micro_batches;
       }
       break;
     case Kind::audit_answer:
@@ -144,7 +149,7 @@ void Coordinator::resume(Instant now, Outbox& out) {
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
-    enqueued_.insert_range(entry.second.enqueued);
+    for (const MicroBatches of : entry.second.enqueued) enqueued_.insert_range(indices_of(of));
   }
   barrier_.open_step(open_.step);
   resume_planning(out);
@@ -169,7 +174,8 @@ void Coordinator::take_status(NodeId node, const StepStatus& status, Outbox& out
 
 std::vector<double> Coordinator::micro_batch_seconds() const {
   std::vector<double> times;
-  for (NodeId n{0}; n.value < nodes_; ++n.value) times.push_back(scheduler_.speed_of(n).settled());
+  for (NodeId n{0}; n.value < nodes_; ++n.value)
+    times.push_back(scheduler_.speed_of(n).settled() > 0 ? scheduler_.seconds_each(n) : 0);
   return times;
 }
 
@@ -192,6 +198,7 @@ void Coordinator::resume_planning(Outbox& out) {
 
 void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out) {
   require_well_formed(planner_.has_value());
+  warn_of_sizes(begun.most_at_once, out);
   begun.wants_pause = begun.wants_pause || cluster_.wants_pause();
   if (sample_.work.kind != StepWork::Kind::local) {  // the warm start is over, if there was one
     sample_ = {options_.local_work, std::vector<NodeSpeed>(nodes_)};
@@ -221,12 +228,22 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
                     encode(StepsFailed{std::move(mismatch->why)}));
   }
   if (!arrival.is_step()) return planner_.value().on_arrival(node);
+  warn_of_sizes(arrival.most_at_once, out);
+  scheduler_.set_most_at_once(node, arrival.most_at_once);
   // A step may end while the node still computes a micro-batch that another one has taken over.
   const Instant free_since = std::max(last_step_ended_, last_claims_[node]);
   if (steps_ended_ > 0) sample_.nodes[node.value].update_seconds = (now - free_since).seconds();
   if (!is_first) return;
   step_began_ = now;
   open_scheduler(now);
+}
+
+void Coordinator::warn_of_sizes(uint32_t most_at_once, Outbox& out) {
+  if (most_at_once == 1 || std::exchange(memory_.has_warned_of_sizes, true)) return;
+  out.log(Level::warning,
+          "with several micro-batches at once, dropout masks depend on the machine, and so does a "
+          "loss that compares the examples of a batch, adds them up, or is a mean over tokens "
+          "that neither step.weight() nor Trainer counts");
 }
 
 void Coordinator::open_scheduler(Instant now) {
@@ -254,9 +271,10 @@ void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
   const size_t tensors = options_.tensors.size();
   require_well_formed(report.largest.size() == tensors || (report.largest.size() == tensors + 1 &&
                                                            report.largest.back() == kNotFinite));
-  const uint32_t index = report.index;
-  enqueued_.erase(index);
-  reports_[index] = {std::move(report), sender};
+  for (const uint32_t index : indices_of(report.of)) {
+    enqueued_.erase(index);
+    reports_[index] = {std::exchange(report, {.of = {index + 1, 0}}), sender};
+  }
 }
 
 bool Coordinator::is_audit_due(Instant now) const {
@@ -370,9 +388,9 @@ void Coordinator::measure_slowdown(Instant now) {
   const Duration took = now - step_began_;
   if (audit_) return;
   if (!barrier_.has_late_members()) {
-    if (newcomers_.empty()) usual_step_ = took;
-  } else if (usual_step_ > Duration{} && took > usual_step_) {
-    cluster_.add_to_pause(took - usual_step_);
+    if (newcomers_.empty()) memory_.usual_step = took;
+  } else if (memory_.usual_step > Duration{} && took > memory_.usual_step) {
+    cluster_.add_to_pause(took - memory_.usual_step);
   }
 }
 
@@ -391,6 +409,7 @@ StepOutcome Coordinator::outcome_of_reports() const {
                       .had_late_members = barrier_.has_late_members()};
   StepTotals& totals = outcome.totals;
   for (const auto& [index, report] : reports_) {
+    if (report.of.count == 0) continue;
     totals.examples += report.examples;
     totals.weight += report.weight;
     totals.values.resize(std::max(totals.values.size(), report.values.size()));
@@ -435,7 +454,7 @@ void Coordinator::begin_sum(StepOutcome outcome, Instant now, Outbox& out) {
   RowAuthors authors{{}, outcome.totals.weight};
   double row_bytes = 0;
   for (const auto& [index, report] : reports_) {
-    authors.nodes.push_back(report.sender);
+    authors.nodes.push_back(report.of.count > 0 ? report.sender : RowAuthors::kInEarlierOne);
     row_bytes += static_cast<double>(report.row_bytes);
   }
   if (rows_) send_to_all(Kind::row_authors, encode(authors), out);

@@ -28,7 +28,7 @@ class Lease {
       : unfinished_(assignment.leased.begin(), assignment.leased.end()),
         upcoming_(std::move(assignment.upcoming)),
         is_granted_(assignment.is_lease) {
-    unfinished_.push_back(assignment.index);
+    unfinished_.push_back(assignment.last);
   }
 
   bool is_active() const { return !unfinished_.empty(); }
@@ -42,7 +42,7 @@ class Lease {
     HEMIOLA_CHECK(is_active());
     Assignment single{unfinished_.front(), {}};
     for (size_t i = 1; i < unfinished_.size() && i <= kUpcoming; ++i)
-      single.upcoming.push_back({.steps_ahead = 0, .index = unfinished_[i]});
+      single.upcoming.push_back({0, unfinished_[i].first, unfinished_[i].count});
     for (size_t i = 0; i < upcoming_.size() && single.upcoming.size() < kUpcoming; ++i) {
       single.upcoming.push_back(upcoming_[i]);
     }
@@ -68,7 +68,7 @@ class Lease {
   }
 
  private:
-  std::deque<uint32_t> unfinished_;           // in order
+  std::deque<MicroBatches> unfinished_;       // in order
   std::vector<UpcomingMicroBatch> upcoming_;  // planned for this node, but not assigned yet
   bool is_granted_ = false;
 };

@@ -43,6 +43,7 @@ class LocalPlanner {
   // A node without the model will start at a later step, so it gets no shares.
   void set_has_model(NodeId node, bool has_model) { nodes_[node.value].has_model = has_model; }
   const SpeedEstimate& speed_of(NodeId node) const { return nodes_[node.value].speed; }
+  double seconds_each(NodeId node) const { return speed_of(node).seconds(); }
   void set_speed(NodeId node, SpeedEstimate speed) { nodes_[node.value].speed = speed; }
   // The node has finished its share, and waits in a collective operation.
   void on_arrival(NodeId node) { nodes_[node.value].computing = 0; }

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "hemiola/steps/fixed_point.h"
 #include "hemiola/steps/result_digest.h"
 #include "hemiola/steps/rows/messages.h"
+#include "hemiola/steps/speed_estimate.h"
 
 namespace hemiola::steps {
 
@@ -32,20 +34,29 @@ struct OpenStep {
   auto fields() { return std::tie(step, repeats, ranges); }
 };
 
-// A micro-batch that a node has added to its sum. For an averaged tensor, `largest` includes the
-// factor `weight`.
+// Consecutive micro-batches that a node computes at once. They count together or not at all.
+struct MicroBatches {
+  uint32_t first = 0, count = 1;
+
+  uint32_t last() const { return first + count - 1; }
+  bool contains(uint32_t index) const { return index - first < count; }
+  auto indices() const { return std::views::iota(first, first + count); }
+  bool operator==(const MicroBatches&) const = default;
+};
+
+// What a node has added to its sum. For an averaged tensor, `largest` includes the factor `weight`.
 struct MicroBatchReport {
-  uint32_t index = 0;
+  MicroBatches of;
   uint64_t examples = 0;
   double weight = 0;  // its weight in the step's weighted means of gradients and of `values`
   // Numbers of which the program wants the mean, such as the loss.
-  std::vector<double> values;
+  std::vector<double> values = {};
   // By tensor. One more element, kNotFinite, follows if the gradient of a table's row is not
   // finite.
-  std::vector<Exponent> largest;
+  std::vector<Exponent> largest = {};
   uint64_t row_bytes = 0;  // of the rows' gradients
 
-  auto fields() { return std::tie(index, examples, weight, values, largest, row_bytes); }
+  auto fields() { return std::tie(of, examples, weight, values, largest, row_bytes); }
 };
 
 // Kind::micro_batches_added, node -> leader.
@@ -75,7 +86,7 @@ struct StepStatus {
   bool is_newcomer = false;        // see ResultDigest
   uint32_t late_steps = 0;         // for how many more it may be late
   RowStatus rows = {};
-  std::vector<uint32_t> enqueued = {};  // further ones in its sum, whose reports will follow
+  std::vector<MicroBatches> enqueued = {};  // further ones in its sum, whose reports will follow
 
   auto fields() {
     return std::tie(has_model, open, added, planning, micro_batch_seconds, needs_audit,
@@ -103,12 +114,13 @@ struct Arrival {
   bool wants_pause = false;  // asks the leader to set StepOutcome::pause
   // Describes the open loop of steps and its data, if any. It must be equal on all nodes too.
   std::string loop = {};
+  uint32_t most_at_once = 1;  // in this step
 
   bool is_step() const { return micro_batches > 0; }
   auto fields() {
     return std::tie(operations_done, steps_done, micro_batches, model, rest.hash, rest.norms,
                     repair, can_afford_repair, promises_equal_bits, wants_pause, loop,
-                    registered_state);
+                    registered_state, most_at_once);
   }
 };
 
@@ -149,15 +161,15 @@ struct StepsFailed {
 };
 
 // Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
-// `index`. Only `index` needs a Claim.
+// `last`. Only `last` needs a Claim.
 struct Assignment {
-  uint32_t index = 0;
+  MicroBatches last;
   // The micro-batches that are planned for this node later, so that it can prefetch their data.
   std::vector<UpcomingMicroBatch> upcoming = {};
-  std::vector<uint32_t> leased = {};
-  bool is_lease = false;  // then no other node gets `index` either, and its Claim needs no answer
+  std::vector<MicroBatches> leased = {};
+  bool is_lease = false;  // then no other node gets `last` either, and its Claim needs no answer
 
-  auto fields() { return std::tie(index, upcoming, leased, is_lease); }
+  auto fields() { return std::tie(last, upcoming, leased, is_lease); }
 };
 
 // Kind::audit_request, leader -> node: compute this micro-batch of the open step before any other,
@@ -170,7 +182,7 @@ struct AuditRequest {
 };
 
 // Kind::lease_returned, node -> leader, answers Kind::revoke_lease, which has no body. The node
-// keeps its first unfinished micro-batch, which it will claim, and gives up the `count` that
+// keeps the first unfinished MicroBatches, which it will claim, and gives up the `count` that
 // follow. It does not answer if it has already claimed its last micro-batch.
 struct LeaseReturned {
   uint32_t count = 0;
@@ -181,16 +193,16 @@ struct LeaseReturned {
 // Kind::claim, node -> leader, and Kind::claim_answer, leader -> node.
 struct Claim {
   uint64_t step = 0;
-  uint32_t index = 0;
+  MicroBatches of;
   bool ends_lease = false;  // it needs no answer
-  // How many micro-batches the node has computed since its assignment arrived, and in what time.
-  // There are none if this one is from an earlier assignment.
-  uint32_t computed = 0;
+  // What the node has computed since its assignment arrived, and in what time. That is nothing if
+  // this claim is from an earlier assignment.
+  Computed computed = {};
   Duration spent = {};
   bool runs_ahead = false;  // of a device, so that it would lose time by waiting for an answer
   bool accepted = false;    // in the answer
 
-  auto fields() { return std::tie(step, index, ends_lease, computed, spent, runs_ahead, accepted); }
+  auto fields() { return std::tie(step, of, ends_lease, computed, spent, runs_ahead, accepted); }
 };
 
 // Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. The message has all
@@ -224,8 +236,11 @@ struct LocalStepBegun {
   uint32_t micro_batches = 0;      // of the whole step
   bool wants_pause = false;        // asks the leader to set LocalPlanning::pause_at
   double micro_batch_seconds = 0;  // in the previous step, with the optimizer; 0: not measured
+  uint32_t most_at_once = 1;
 
-  auto fields() { return std::tie(step, micro_batches, wants_pause, micro_batch_seconds); }
+  auto fields() {
+    return std::tie(step, micro_batches, wants_pause, micro_batch_seconds, most_at_once);
+  }
 };
 
 // The micro-batches `first` to `end` - 1 of a step that has `total` micro-batches.

@@ -17,7 +17,7 @@ std::span<const float> DeviceSum::dither() { return steps::dither_table(); }
 
 namespace hemiola::steps {
 
-void NodeSteps::add(uint32_t index, uint32_t micro_batches, const Contribution& what,
+void NodeSteps::add(MicroBatches of, uint32_t micro_batches, const Contribution& what,
                     std::shared_ptr<MicroBatchSummary> summary,
                     std::vector<RowGradient> row_gradients) {
   if (has_sum() && what.device != device) {
@@ -28,12 +28,12 @@ void NodeSteps::add(uint32_t index, uint32_t micro_batches, const Contribution& 
     const bool keeps =
         options.tuning.sabotage == Sabotage::repeats_onto_old_sum && open.repeats > 0;
     if (!has_sum() && !keeps) device->begin(units(micro_batches));
-    device->add(dither_phases(index));
-    enqueued.push_back({index, what.examples, std::move(summary)});
+    device->add(dither_phases(of.first));
+    enqueued.push_back({of, what.examples, std::move(summary)});
   } else {
     const double weight = what.weight_in_mean();
-    added.emplace_back(index, what.examples, weight, what.values,
-                       accumulator.add(what.tensors, weight, open, index, micro_batches));
+    added.emplace_back(of, what.examples, weight, what.values,
+                       accumulator.add(what.tensors, weight, open, of.first, micro_batches));
   }
   if (rows) add_rows(std::move(row_gradients));
 }
@@ -49,12 +49,12 @@ void NodeSteps::add_rows(std::vector<RowGradient> gradients) {
   }
   if (!std::ranges::all_of(gradients, &RowGradient::is_finite))
     report.largest.push_back(kNotFinite);
-  added_rows.push_back({report.index, std::move(gradients)});
+  added_rows.push_back({report.of.first, std::move(gradients)});
 }
 
 void NodeSteps::collect_finished() {
   for (; !enqueued.empty(); enqueued.pop_front()) {
-    const auto& [index, examples, summary] = enqueued.front();
+    const auto& [of, examples, summary] = enqueued.front();
     const MicroBatchSummary::Numbers* const numbers = summary->poll();
     if (!numbers) return;
     HEMIOLA_CHECK(numbers->largest.size() == options.tensors.size());
@@ -68,7 +68,7 @@ void NodeSteps::collect_finished() {
       largest[t] = static_cast<Exponent>(bits >> 23 & 0xff);
       accumulator.mark_summed(t);
     }
-    added.emplace_back(index, examples, weight, numbers->values, std::move(largest));
+    added.emplace_back(of, examples, weight, numbers->values, std::move(largest));
   }
 }
 

@@ -30,9 +30,15 @@ struct AddedRows {
 
 // A micro-batch that a device will add to its sum as soon as it has computed it.
 struct Enqueued {
-  uint32_t index = 0;
+  MicroBatches of;
   uint64_t examples = 0;
   std::shared_ptr<MicroBatchSummary> summary;
+};
+
+// What a Coordinator leaves to the next one on the same node.
+struct LeadersMemory {
+  Duration usual_step;  // from the first arrival to the commit
+  bool has_warned_of_sizes = false;
 };
 
 struct NodeSteps {
@@ -46,7 +52,7 @@ struct NodeSteps {
   NodeSteps(const NodeSteps&) = delete;
 
   // `summary` is set if `what` has a device. If the job has tables, it must have arrived.
-  void add(uint32_t index, uint32_t micro_batches, const Contribution& what,
+  void add(MicroBatches of, uint32_t micro_batches, const Contribution& what,
            std::shared_ptr<MicroBatchSummary> summary, std::vector<RowGradient> row_gradients);
   void collect_finished();  // moves them from `enqueued` to `added`
   bool has_sum() const { return !added.empty() || !enqueued.empty(); }
@@ -72,7 +78,7 @@ struct NodeSteps {
   uint32_t late_steps = 0;
 
   SpeedEstimate speed;  // for the leader of the next generation
-  Duration usual_step;  // as this node has last measured it as the leader
+  LeadersMemory as_leader;
 
   // That of the last audit that raised no doubt, or else that in which this process began.
   std::optional<uint64_t> audited_step;

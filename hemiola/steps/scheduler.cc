@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <ranges>
 
 #include "hemiola/steps/lease.h"
 #include "hemiola/unstable/core/check.h"
@@ -27,6 +28,37 @@ MicroBatchScheduler::MicroBatchScheduler(uint32_t nodes, Duration time_between_a
 void MicroBatchScheduler::set_speed(NodeId node, SpeedEstimate speed) {
   nodes_[node.value].speed = speed;
   if (speed.seconds() > 0) default_seconds_ = speed.seconds();
+}
+
+void MicroBatchScheduler::set_most_at_once(NodeId node, uint32_t most) {
+  require_well_formed(most > 0 && most <= kMostAtOnce);
+  nodes_[node.value].most_at_once = most;
+}
+
+double MicroBatchScheduler::seconds_of(const Node& node, size_t count) const {
+  const auto micro_batches = static_cast<uint32_t>(count);
+  const uint32_t calls = (micro_batches + node.most_at_once - 1) / node.most_at_once;
+  return node.speed.cost_of({micro_batches, calls}) *
+         (node.speed.seconds() > 0 ? node.speed.seconds() : default_seconds_);
+}
+
+double MicroBatchScheduler::seconds_each(const Node& node) const {
+  const auto [first, end] = node.next_share;
+  const uint32_t at_once = std::clamp(end - first, 1u, node.most_at_once);
+  return seconds_of(node, at_once) / at_once;
+}
+
+double MicroBatchScheduler::seconds_each(NodeId node) const {
+  return speed_of(node).seconds() > 0 ? seconds_each(nodes_[node.value]) : 0;
+}
+
+double MicroBatchScheduler::micro_batches_within(const Node& node, double time) const {
+  const double call = seconds_of(node, node.most_at_once);
+  const double calls = std::max(0.0, std::floor(time / call));
+  const auto fewer = std::views::iota(1u, node.most_at_once);
+  const auto fits = [&](uint32_t count) { return calls * call + seconds_of(node, count) <= time; };
+  return calls * node.most_at_once +
+         static_cast<double>(std::ranges::partition_point(fewer, fits) - fewer.begin());
 }
 
 // Nodes that start together also warm up together, which costs none of them much.
@@ -70,7 +102,7 @@ void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted, Instan
 // The shares should end together, and a distant node begins later and is heard of later.
 void MicroBatchScheduler::plan_next_step(uint32_t count) {
   const auto speed_of = [&](const Node& node) {
-    return default_seconds_ > 0 ? 1 / seconds_of(node) : 1;
+    return default_seconds_ > 0 ? 1 / seconds_each(node) : 1;
   };
   double speed = 0, work = count;
   for (const Node& node : nodes_) {
@@ -98,73 +130,99 @@ void MicroBatchScheduler::set_idle(NodeId id) {
 
 bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now) {
   const uint64_t step = claim.step;
-  const uint32_t index = claim.index;
+  const MicroBatches of = claim.of;
   Node& node = nodes_[claimant.value];
   node.runs_ahead = claim.runs_ahead;
   bool may_be_unassigned = true;
   // A node may also claim a micro-batch that is not its current task, because it was assigned
   // before the membership changed.
-  if (node.task && node.task->step == step && node.task->index == index) {
+  if (node.task && node.task->step == step && node.task->last == of) {
     const Task task = *std::exchange(node.task, std::nullopt);
-    if (claim.computed > 0) measure(node, claim, now - task.assigned_at, now);
+    if (claim.computed.calls > 0) measure(node, claim, now - task.assigned_at, now);
     node.is_idle = step == step_;
     node.may_have_old_task = false;
     if (task.is_lease) return true;
-    may_be_unassigned = task.is_measurement;
+    may_be_unassigned = task.is_in_shares;
   }
-  if (step == step_ && may_be_unassigned) {
-    for (Node& other : nodes_) unassigned_ -= static_cast<uint32_t>(std::erase(other.share, index));
+  if (step != step_ || uint64_t{of.first} + of.count > accepted_.size()) return false;
+  if (std::ranges::any_of(of.indices(), [this](uint32_t index) { return accepted_[index]; })) {
+    put_back(node, of);
+    return false;
   }
-  if (step != step_ || index >= accepted_.size() || accepted_[index]) return false;
-  accepted_[index] = true;
+  for (const uint32_t index : of.indices()) accepted_[index] = true;
+  if (!may_be_unassigned) return true;
+  const auto is_claimed = [of](uint32_t index) { return of.contains(index); };
+  for (Node& other : nodes_)
+    unassigned_ -= static_cast<uint32_t>(std::erase_if(other.share, is_claimed));
   return true;
 }
 
+void MicroBatchScheduler::put_back(Node& node, MicroBatches micro_batches) {
+  for (const uint32_t index : micro_batches.indices() | std::views::reverse) {
+    const auto has_it = [&](const Node& other) {
+      const auto& task = other.task;
+      return std::ranges::contains(other.share, index) ||
+             (task && task->step == step_ && !task->is_in_shares && task->last.contains(index));
+    };
+    if (accepted_[index] || std::ranges::any_of(nodes_, has_it)) continue;
+    node.share.push_front(index);
+    ++unassigned_;
+  }
+}
+
 void MicroBatchScheduler::measure(Node& node, const Claim& claim, Duration took, Instant now) {
-  node.speed.add(claim.spent.seconds() / claim.computed, now, claim.computed);
+  require_well_formed(claim.computed.calls <= claim.computed.micro_batches);
+  node.speed.add(claim.computed, claim.spent, now);
   default_seconds_ = node.speed.seconds();
   const double round_trip = std::max((took - claim.spent).seconds(), 1e-9);
   if (node.may_have_old_task) return;
   if (node.round_trip == 0 || round_trip < node.round_trip) node.round_trip = round_trip;
 }
 
-void MicroBatchScheduler::on_report(NodeId id, uint32_t index, Instant now) {
+void MicroBatchScheduler::on_report(NodeId id, MicroBatches of, Instant now) {
   Node& node = nodes_[id.value];
   if (!node.runs_ahead || !node.task) return;
   Task& task = *node.task;
-  if (task.finished == task.leased.size() || task.leased[task.finished] != index) return;
+  if (task.finished == task.leased.size() || task.leased[task.finished] != of) return;
   ++task.finished;
+  task.unfinished -= of.count;
   task.since = now;
 }
 
 void MicroBatchScheduler::on_lease_returned(NodeId id, uint32_t count, Instant now) {
   Node& node = nodes_[id.value];
-  require_well_formed(node.task && node.task->is_revoked && count < node.task->unfinished());
+  require_well_formed(node.task && node.task->is_revoked &&
+                      count <= node.task->leased.size() - node.task->finished);
   Task& task = *node.task;
-  for (accepted_[task.index] = false; count > 0; --count) {
-    node.share.push_front(std::exchange(task.index, task.leased.back()));
-    ++unassigned_;
-    task.leased.pop_back();
-    accepted_[task.index] = false;
+  for (; count > 0; --count, task.leased.pop_back()) {
+    const MicroBatches returned = std::exchange(task.last, task.leased.back());
+    for (const uint32_t index : returned.indices()) accepted_[index] = false;
+    node.share.prepend_range(returned.indices());
+    unassigned_ += returned.count;
+    task.unfinished -= returned.count;
   }
+  for (const uint32_t index : task.last.indices()) accepted_[index] = false;
   task.is_lease = task.is_revoked = false;
   if (node.runs_ahead) return;
   // When the node began the remaining micro-batch is not known. On average it is half way through.
   task.finished = task.leased.size();
+  task.unfinished = task.last.count;
   const auto finished = static_cast<double>(task.finished);
   task.since = task.since + seconds((now - task.since).seconds() * finished / (finished + 0.5));
 }
 
 MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   Decisions decisions;
-  for (Node& node : nodes_) {
-    if (!node.is_idle || unassigned_ == 0) continue;
-    if (const auto until = defer_to_faster_nodes(node, 1, now)) {
-      decisions.ask_again_by(*until);
-    } else {
-      assign_from_shares(node, now, decisions);
+  do {
+    for (Node& node : nodes_) {
+      if (!node.is_idle || unassigned_ == 0) continue;
+      if (const auto until = defer_to_faster_nodes(node, 1, now)) {
+        decisions.ask_again_by(*until);
+      } else {
+        assign_from_shares(node, now, decisions);
+      }
     }
-  }
+  } while (unassigned_ == 0 && put_back_late_task(now, decisions));
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
   }
   if (unassigned_ == 0) revoke_leases(now, decisions);
@@ -174,7 +232,7 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
 
 Instant MicroBatchScheduler::expected_finish(const Node& node) const {
   HEMIOLA_CHECK(node.task);
-  return node.task->since + seconds(node.round_trip + node.task->unfinished() * seconds_of(node));
+  return node.task->since + seconds(node.round_trip + seconds_of(node, node.task->unfinished));
 }
 
 // A node that is overdue by some time is expected to need that much time again. That also goes for
@@ -189,48 +247,64 @@ std::optional<Instant> MicroBatchScheduler::defer_to_faster_nodes(const Node& no
                                                                   Instant now) const {
   if (node.speed.seconds() == 0) return std::nullopt;
   const double first = node.speed.seconds() + node.delay();
-  const double own = first + static_cast<double>(count - 1) * node.speed.seconds();
+  const double own = seconds_of(node, count) + node.delay();
   double micro_batches = 0, fastest = first;
   for (const Node& other : nodes_) {
     const double its = other.speed.seconds();
     if (its == 0 || its + other.delay() >= first) continue;
     const double spare = own - other.delay() - time_left(other, now).seconds();
-    micro_batches += std::max(0.0, std::floor(spare / its));
+    micro_batches += micro_batches_within(other, spare);
     fastest = std::min(fastest, its);
   }
   if (micro_batches < unassigned_) return std::nullopt;
   return now + seconds(fastest) + nanoseconds(1);
 }
 
-uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
+MicroBatches MicroBatchScheduler::take_unassigned(Node& node, size_t earlier, Instant now) {
   HEMIOLA_CHECK(unassigned_ > 0);
-  --unassigned_;
-  if (!node.share.empty()) {
-    const uint32_t index = node.share.front();
+  if (node.share.empty()) return steal(node, now);
+  MicroBatches taken{node.share.front(), 0};
+  do {
     node.share.pop_front();
-    return index;
-  }
-  Node& busiest = *std::ranges::max_element(nodes_, {}, [&](const Node& other) {
-    return static_cast<double>(other.share.size()) * (default_seconds_ > 0 ? seconds_of(other) : 1);
-  });
-  const uint32_t index = busiest.share.back();
-  busiest.share.pop_back();
-  return index;
+    --unassigned_;
+  } while (++taken.count < node.most_at_once && !node.share.empty() &&
+           node.share.front() == taken.last() + 1 &&
+           !defer_to_faster_nodes(node, earlier + taken.count + 1, now));
+  return taken;
+}
+
+MicroBatches MicroBatchScheduler::steal(const Node& thief, Instant now) {
+  const auto time_of_share = [&](const Node& node) {
+    return default_seconds_ > 0 ? seconds_of(node, node.share.size())
+                                : static_cast<double>(node.share.size());
+  };
+  Node& busiest = *std::ranges::max_element(nodes_, {}, time_of_share);
+  MicroBatches taken{0, 0};
+  do {
+    taken.first = busiest.share.back();
+    busiest.share.pop_back();
+    --unassigned_;
+  } while (++taken.count < thief.most_at_once && !busiest.share.empty() &&
+           busiest.share.back() + 1 == taken.first &&
+           seconds_of(thief, taken.count + 1) <
+               time_left(busiest, now).seconds() + time_of_share(busiest));
+  return taken;
 }
 
 bool MicroBatchScheduler::extends_lease(const Node& node, size_t count, Instant now) const {
   if (node.may_have_old_task || node.share.empty()) return false;
   if (node.runs_ahead) return !defer_to_faster_nodes(node, count + 1, now);
   const double longest = std::max(seconds_per_assignment_, kRoundTripsPerLease * node.round_trip);
-  return static_cast<double>(count + 1) * node.speed.seconds() <= longest;
+  return node.speed.seconds() == 0 || seconds_of(node, count + 1) <= longest;
 }
 
 void MicroBatchScheduler::assign_from_shares(Node& node, Instant now, Decisions& decisions) {
   Assignment assignment{.is_lease =
                             node.runs_ahead && !node.may_have_old_task && !node.share.empty()};
-  assignment.index = take_unassigned(node);
-  while (extends_lease(node, assignment.leased.size() + 1, now)) {
-    assignment.leased.push_back(std::exchange(assignment.index, take_unassigned(node)));
+  assignment.last = take_unassigned(node, 0, now);
+  for (size_t count = assignment.last.count; extends_lease(node, count, now);
+       count += assignment.last.count) {
+    assignment.leased.push_back(std::exchange(assignment.last, take_unassigned(node, count, now)));
     assignment.is_lease = true;
   }
   assign_task(node, std::move(assignment), now, decisions);
@@ -244,7 +318,7 @@ void MicroBatchScheduler::measure_idle_nodes(Instant now, Decisions& decisions) 
   if (last == accepted_.rend()) return;
   double speed = 0, fastest = INFINITY;
   for (const Node& node : nodes_) {
-    speed += 1 / seconds_of(node);
+    speed += 1 / seconds_each(node);
     fastest = std::min(fastest, seconds_of(node));
   }
   const double step = std::max(static_cast<double>(accepted_.size()) / speed, fastest);
@@ -252,8 +326,8 @@ void MicroBatchScheduler::measure_idle_nodes(Instant now, Decisions& decisions) 
       std::ranges::count_if(nodes_, [&](const Node& node) { return seconds_of(node) > step; }));
   for (Node& node : nodes_) {
     if (!is_unused(node) || !node.speed.is_due(step, slow_nodes, now)) continue;
-    assign_task(node, {static_cast<uint32_t>(accepted_.rend() - last - 1)}, now, decisions);
-    node.task->is_measurement = true;
+    assign_task(node, {{static_cast<uint32_t>(accepted_.rend() - last - 1)}}, now, decisions);
+    node.task->is_in_shares = true;
   }
 }
 
@@ -265,8 +339,31 @@ MicroBatchScheduler::Node* MicroBatchScheduler::fastest_idle_node() {
   return fastest;
 }
 
-Duration MicroBatchScheduler::time_worth_helping(const Node& helper) const {
-  return seconds(kRequiredSpeedup * seconds_of(helper) + helper.delay());
+Duration MicroBatchScheduler::time_worth_helping(const Node& helper, size_t count) const {
+  return seconds(kRequiredSpeedup * seconds_of(helper, count) + helper.delay());
+}
+
+// The idle nodes would divide the task's micro-batches by their speeds.
+bool MicroBatchScheduler::put_back_late_task(Instant now, Decisions& decisions) {
+  const Node* const fastest = fastest_idle_node();
+  if (!fastest || default_seconds_ == 0) return false;
+  double helpers = 0;
+  for (const Node& node : nodes_) helpers += node.is_idle * seconds_of(*fastest) / seconds_of(node);
+  for (Node& node : nodes_) {
+    Task* const task = node.task ? &*node.task : nullptr;
+    if (!task || task->step != step_ || task->last.count == 1 || task->is_lease ||
+        task->is_in_shares)
+      continue;
+    const Duration needed =
+        time_worth_helping(*fastest, static_cast<size_t>(std::ceil(task->last.count / helpers)));
+    if (time_left(node, now) > needed) {
+      task->is_in_shares = true;
+      put_back(node, task->last);
+      return true;
+    }
+    decisions.ask_again_by(expected_finish(node) + needed + nanoseconds(1));
+  }
+  return false;
 }
 
 // A lease is revoked if an idle node would clearly finish one of its micro-batches sooner. Each
@@ -308,19 +405,21 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   };
   std::map<uint32_t, Forecast> forecasts;  // by micro-batch, for the best of the nodes that have it
   for (const Node& node : nodes_) {
-    if (!node.task || node.task->step != step_ || accepted_[node.task->index]) continue;
+    if (!node.task || node.task->step != step_ || node.task->last.count > 1 ||
+        accepted_[node.task->last.first])
+      continue;
     const Forecast own{time_left(node, now), expected_finish(node) + needed + nanoseconds(1)};
-    Forecast& best = forecasts.try_emplace(node.task->index, own).first->second;
+    Forecast& best = forecasts.try_emplace(node.task->last.first, own).first->second;
     best = {std::min(best.left, own.left), std::max(best.late_at, own.late_at)};
   }
   if (forecasts.empty()) return false;
   const auto latest =
       std::ranges::max_element(forecasts, {}, [](auto& o) { return o.second.left; });
   if (latest->second.left > needed)
-    return assign_task(*fastest, {latest->first}, now, decisions), true;
+    return assign_task(*fastest, {{latest->first}}, now, decisions), true;
   const auto next =
       std::ranges::min_element(forecasts, {}, [](auto& o) { return o.second.late_at; });
-  decisions.ask_again = next->second.late_at;
+  decisions.ask_again_by(next->second.late_at);
   return false;
 }
 
@@ -328,19 +427,31 @@ void MicroBatchScheduler::assign_task(Node& node, Assignment assignment, Instant
                                       Decisions& decisions) {
   node.is_idle = false;
   node.has_had_work = true;
-  node.task = {step_, assignment.index, now, now, assignment.leased, 0, assignment.is_lease};
-  for (const uint32_t index : assignment.leased) accepted_[index] = true;
-  // The task's final micro-batch is also withheld from other nodes, so that a step cannot end
-  // during a lease.
-  if (assignment.is_lease) accepted_[assignment.index] = true;
-  auto& upcoming = assignment.upcoming;
-  for (size_t i = 0; i < node.share.size() && upcoming.size() < kUpcoming; ++i) {
-    upcoming.push_back({0, node.share[i]});
+  node.task = {step_, assignment.last,    now, now, assignment.leased, assignment.last.count,
+               0,     assignment.is_lease};
+  const auto withhold = [this](MicroBatches micro_batches) {
+    for (const uint32_t index : micro_batches.indices()) accepted_[index] = true;
+  };
+  for (const MicroBatches leased : assignment.leased) {
+    withhold(leased);
+    node.task->unfinished += leased.count;
   }
-  for (auto [next, end] = node.next_share; next < end && upcoming.size() < kUpcoming; ++next) {
-    upcoming.push_back({1, next});
-  }
+  // The task's last ones are also withheld from other nodes, so that a step cannot end during a
+  // lease.
+  if (assignment.is_lease) withhold(assignment.last);
+  list_upcoming(node, assignment.upcoming);
   decisions.assignments.emplace_back(id_of(node), std::move(assignment));
+}
+
+void MicroBatchScheduler::list_upcoming(const Node& node,
+                                        std::vector<UpcomingMicroBatch>& upcoming) const {
+  const auto list = [&](uint32_t steps_ahead, const auto& indices) {
+    for (const auto at_once : indices | std::views::chunk(node.most_at_once) |
+                                  std::views::take(kUpcoming - upcoming.size()))
+      upcoming.push_back({steps_ahead, at_once.front(), static_cast<uint32_t>(at_once.size())});
+  };
+  list(0, node.share);
+  list(1, std::views::iota(node.next_share.first, node.next_share.second));
 }
 
 }  // namespace hemiola::steps

@@ -10,6 +10,10 @@
 // be duplicated, so their lease is revoked first. A node that runs ahead of its device gets its
 // share as one lease, and keeps the one or two micro-batches that it has enqueued.
 //
+// A node that can compute several micro-batches at once gets consecutive ones, and steals only as
+// many as it would finish before their node. They count together, so a duplicate of one would void
+// the rest. If they are late, they all go back into the shares instead.
+//
 // A node that is too slow to get any work is measured on a duplicate (speed_estimate.h).
 #pragma once
 
@@ -33,6 +37,9 @@ class MicroBatchScheduler {
 
   const SpeedEstimate& speed_of(NodeId node) const { return nodes_[node.value].speed; }
   void set_speed(NodeId node, SpeedEstimate speed);
+  // For a micro-batch among as many at once as the node's share allows; 0 if it is not known.
+  double seconds_each(NodeId node) const;
+  void set_most_at_once(NodeId node, uint32_t most);
   // A node whose warm-up has kept the others waiting, and for how long. At most once.
   std::optional<std::pair<NodeId, Duration>> take_long_warm_up();
 
@@ -41,9 +48,9 @@ class MicroBatchScheduler {
   void open(uint64_t step, std::vector<bool> accepted, Instant now);
   // The node's program has reached the open step, and is not computing anything.
   void set_idle(NodeId node);
-  // Returns true if the step is open and no other node has claimed or leased the micro-batch.
+  // Returns true if the step is open and no other node has claimed or leased any of them.
   bool claim(NodeId node, const Claim& claim, Instant now);
-  void on_report(NodeId node, uint32_t index, Instant now);
+  void on_report(NodeId node, MicroBatches of, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
@@ -59,19 +66,18 @@ class MicroBatchScheduler {
   Decisions assign(Instant now);
 
  private:
-  // What a node is computing: the micro-batches `leased`, and then `index`.
+  // What a node is computing: the micro-batches `leased`, and then `last`.
   struct Task {
     uint64_t step = 0;
-    uint32_t index = 0;
+    MicroBatches last;
     Instant assigned_at;
     Instant since;  // when the first unfinished micro-batch began, as far as that is known
-    std::vector<uint32_t> leased;
-    size_t finished = 0;          // of `leased`
-    bool is_lease = false;        // no other node gets any of them, nor `index`
-    bool is_revoked = false;      // the lease was revoked, and the node has not answered yet
-    bool is_measurement = false;  // `index` may still be in the share of another node
-
-    double unfinished() const { return static_cast<double>(leased.size() - finished + 1); }
+    std::vector<MicroBatches> leased;
+    uint32_t unfinished = 0;    // micro-batches
+    size_t finished = 0;        // of `leased`
+    bool is_lease = false;      // no other node gets any of them, nor `last`
+    bool is_revoked = false;    // the lease was revoked, and the node has not answered yet
+    bool is_in_shares = false;  // `last` may also be in the nodes' shares
   };
   struct Node {
     bool is_idle = false;
@@ -81,6 +87,7 @@ class MicroBatchScheduler {
     // finished.
     bool may_have_old_task = true;
     bool runs_ahead = false;  // see Claim
+    uint32_t most_at_once = 1;
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the indices [first, second)
@@ -94,9 +101,10 @@ class MicroBatchScheduler {
     double delay() const { return 2 * round_trip; }
   };
 
-  double seconds_of(const Node& node) const {
-    return node.speed.seconds() > 0 ? node.speed.seconds() : default_seconds_;
-  }
+  // For `count` micro-batches, in as few calls as possible.
+  double seconds_of(const Node& node, size_t count = 1) const;
+  double seconds_each(const Node& node) const;
+  double micro_batches_within(const Node& node, double time) const;
   // `took` is the time from the assignment to the claim.
   void measure(Node& node, const Claim& claim, Duration took, Instant now);
   void plan_next_step(uint32_t count);
@@ -105,14 +113,19 @@ class MicroBatchScheduler {
   // If faster nodes would finish all unassigned micro-batches before this node finishes
   // `count` of them, returns when to check that again.
   std::optional<Instant> defer_to_faster_nodes(const Node& node, size_t count, Instant now) const;
-  uint32_t take_unassigned(Node& node);
+  // As many as the node should compute at once, after the `earlier` ones of its assignment.
+  MicroBatches take_unassigned(Node& node, size_t earlier, Instant now);
+  MicroBatches steal(const Node& thief, Instant now);
+  void put_back(Node& node, MicroBatches micro_batches);  // those that no other node is to compute
+  bool put_back_late_task(Instant now, Decisions& decisions);
   bool extends_lease(const Node& node, size_t count,
                      Instant now) const;  // of so many micro-batches
   void assign_from_shares(Node& node, Instant now, Decisions& decisions);
   void measure_idle_nodes(Instant now, Decisions& decisions);
   Node* fastest_idle_node();
-  Duration time_worth_helping(const Node& helper) const;  // with another node's task
+  Duration time_worth_helping(const Node& helper, size_t count = 1) const;  // with another's task
   bool duplicate_one(Instant now, Decisions& decisions);
+  void list_upcoming(const Node& node, std::vector<UpcomingMicroBatch>& upcoming) const;
   void revoke_leases(Instant now, Decisions& decisions);
   void assign_task(Node& node, Assignment assignment, Instant now, Decisions& decisions);
   NodeId id_of(const Node& node) const {

@@ -11,8 +11,8 @@ Instant at_ms(int64_t ms) { return Instant{} + milliseconds(ms); }
 
 // In step 0, after `count` micro-batches of `each_ms`, if that is given.
 Claim claim_of(uint32_t index, int64_t each_ms = 0, uint32_t count = 1) {
-  return {
-      .index = index, .computed = each_ms > 0 ? count : 0, .spent = milliseconds(each_ms * count)};
+  const uint32_t computed = each_ms > 0 ? count : 0;
+  return {.of = {index}, .computed = {computed, computed}, .spent = milliseconds(each_ms * count)};
 }
 
 // A step has four micro-batches. Each node has computed one in 10 ms, and has begun another.
@@ -48,7 +48,7 @@ TEST_F(TwoNodes, A_micro_batch_is_duplicated_only_when_it_is_late_and_counts_onc
   const auto late = scheduler_.assign(*waiting.ask_again);
   ASSERT_EQ(late.assignments.size(), 1u);
   EXPECT_EQ(late.assignments[0].first, kFirst);
-  EXPECT_EQ(late.assignments[0].second.index, 3u);
+  EXPECT_EQ(late.assignments[0].second.last, MicroBatches{3});
   EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(3), at_ms(45)));
   EXPECT_FALSE(scheduler_.claim(kSecond, claim_of(3), at_ms(46)));
 }
@@ -130,7 +130,7 @@ class TwoLeases : public testing::Test {
     scheduler_.claim(kFirst, claim_of(0, 10), at_ms(10));
     scheduler_.claim(kSecond, claim_of(5, 10), at_ms(10));
     EXPECT_EQ(scheduler_.assign(at_ms(10)).assignments.at(1).second.leased,
-              (std::vector<uint32_t>{6, 7, 8}));
+              (std::vector<MicroBatches>{{6}, {7}, {8}}));
     EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(4, 10, 4), at_ms(50)));
   }
 
@@ -151,11 +151,48 @@ TEST_F(TwoLeases, An_idle_node_takes_over_the_unfinished_micro_batches_of_a_stal
   EXPECT_TRUE(scheduler_.assign(now).revocations.empty());
   scheduler_.on_lease_returned(kSecond, 2, now);
   for (const uint32_t index : {9, 8, 7}) {
-    EXPECT_EQ(scheduler_.assign(now).assignments.at(0).second.index, index);
+    EXPECT_EQ(scheduler_.assign(now).assignments.at(0).second.last, MicroBatches{index});
     now = now + milliseconds(10);
     EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(index, 10), now));
   }
   EXPECT_FALSE(scheduler_.claim(kSecond, claim_of(7), now));
+}
+
+// The second node takes the four micro-batches of its share at once, and stalls.
+class FourAtOnce : public testing::Test {
+ protected:
+  FourAtOnce() {
+    for (const NodeId node : {kFirst, kSecond}) scheduler_.set_speed(node, SpeedEstimate(0.01));
+    scheduler_.set_most_at_once(kSecond, 4);
+    scheduler_.open(0, std::vector<bool>(8), at_ms(0));
+    scheduler_.set_idle(kSecond);
+    EXPECT_EQ(scheduler_.assign(at_ms(0)).assignments.at(0).second.last, kFour);
+    for (const uint32_t index : {0, 1, 2, 3}) scheduler_.claim(kFirst, claim_of(index), at_ms(40));
+    scheduler_.set_idle(kFirst);
+    const auto waiting = scheduler_.assign(at_ms(40));
+    EXPECT_TRUE(waiting.assignments.empty());
+    now_ = waiting.ask_again.value();
+    EXPECT_GE(now_, at_ms(80)) << "the helper needs 40 ms for all four";
+    EXPECT_EQ(scheduler_.assign(now_).assignments.at(0).second.last, MicroBatches{7});
+  }
+
+  static constexpr MicroBatches kFour{4, 4};
+  MicroBatchScheduler scheduler_{2};
+  Instant now_;
+};
+
+TEST_F(FourAtOnce, They_all_count_if_their_claim_is_the_first) {
+  EXPECT_TRUE(scheduler_.claim(kSecond, {.of = kFour}, now_));
+  EXPECT_FALSE(scheduler_.claim(kFirst, claim_of(7), now_));
+  EXPECT_TRUE(scheduler_.assign(now_).assignments.empty());
+}
+
+TEST_F(FourAtOnce, None_of_them_counts_otherwise_and_the_rest_is_assigned_once) {
+  EXPECT_TRUE(scheduler_.claim(kFirst, claim_of(7), now_));
+  EXPECT_FALSE(scheduler_.claim(kSecond, {.of = kFour}, now_));
+  const auto rest = scheduler_.assign(now_).assignments;
+  EXPECT_EQ(rest.at(0).second.last, MicroBatches{6});
+  EXPECT_EQ(rest.at(1).second.last, (MicroBatches{4, 2}));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <ranges>
 #include <utility>
 
@@ -17,9 +18,9 @@ constexpr uint64_t kStepsBetweenStrikes = 8, kStepsBetweenOverflows = 100;
 
 // Another dropout mask may give a somewhat smaller value, and a NaN may show in other tensors.
 bool SecondOpinions::Doubt::is_shared_by(const AuditAnswer& answer) const {
+  const int margin = Range::kHeadroom / 2 + static_cast<int>(std::bit_width(of.count - 1));
   return std::ranges::count(answer.largest, kNotFinite) > 0 ||
-         (tensor < answer.largest.size() &&
-          answer.largest[tensor] >= reported - Range::kHeadroom / 2);
+         (tensor < answer.largest.size() && answer.largest[tensor] >= reported - margin);
 }
 
 bool SecondOpinions::confirm(const OpenStep& open, const std::map<uint32_t, SentReport>& reports,
@@ -35,7 +36,7 @@ bool SecondOpinions::confirm(const OpenStep& open, const std::map<uint32_t, Sent
       const int excess = largest == kNotFinite ? kNotFinite : largest - open.ranges[tensor].limit;
       if (excess <= most) continue;
       most = excess;
-      worst = {open.step, report.index, tensor, largest, report.sender};
+      worst = {open.step, report.of, report.of.first, tensor, largest, report.sender};
     }
   }
   const auto witness = most > 0 ? witness_for(worst.sender, speeds) : std::nullopt;
@@ -72,6 +73,8 @@ void SecondOpinions::on_answer(NodeId node, AuditAnswer answer, Outbox& out) {
       doubt_->is_dispelled && answer.expects_overflow && doubt_->reported == kNotFinite;
   if (was_scale_too_high) strikes_.clear();
   if (doubt_->is_dispelled) return;
+  if (doubt_->index < doubt_->of.last())
+    return out.send(node, Kind::audit_request, encode(AuditRequest{++doubt_->index}));
   doubt_->of_witness = std::move(answer.digest);
   out.send(doubt_->sender, Kind::audit_request, encode(AuditRequest{doubt_->index}));
 }

@@ -5,6 +5,8 @@
 // be NaN or infinite, and the sender must get it a second time, and do so in three steps that are
 // close together.
 //
+// Micro-batches that were computed at once are checked one by one.
+//
 // Under a loss scaler, rounding can decide whether a value overflows. So an overflow that the
 // sender repeats counts, and lowers the scale. It is a fault only if that does not help, while a
 // witness of the same rounding class has no overflow.
@@ -43,7 +45,8 @@ class SecondOpinions {
  private:
   struct Doubt {
     uint64_t step = 0;
-    uint32_t index = 0;
+    MicroBatches of;
+    uint32_t index = 0;  // the one of them that is computed again
     size_t tensor = 0;
     Exponent reported = 0;
     NodeId sender, witness;

@@ -12,12 +12,18 @@
 
 namespace hemiola::steps {
 
+// So many micro-batches, in so many calls of the model.
+struct Computed {
+  uint32_t micro_batches = 0, calls = 0;
+};
+
 class SpeedEstimate {
  public:
   // Measurements may hold up the job for this share of its time.
   static constexpr double kBudget = 0.01;
   // A program may compile in each of these, for the same time, so their agreement proves nothing.
   static constexpr uint32_t kWarmUpMicroBatches = 3;
+  static constexpr double kSmoothing = 0.3;
 
   // `seconds` is the settled() value of an earlier generation.
   explicit SpeedEstimate(double seconds = 0) : seconds_(seconds), is_settled_(seconds > 0) {}
@@ -28,10 +34,26 @@ class SpeedEstimate {
   // What the measurements until then have taken beyond the node's usual time.
   double warm_up_seconds() const { return warm_up_seconds_; }
 
+  // How many times as long as one micro-batch on its own that work takes.
+  double cost_of(Computed work) const {
+    return work.micro_batches - fixed_share_ * (work.micro_batches - work.calls);
+  }
+
+  // A call with several micro-batches first corrects the fixed share, so that single ones decide
+  // what a single one takes. REQUIRES: 0 < work.calls <= work.micro_batches.
+  void add(Computed work, Duration spent, Instant now) {
+    if (const double saved = work.micro_batches - work.calls; saved > 0 && seconds_ > 0) {
+      const double share = (work.micro_batches - spent.seconds() / seconds_) / saved;
+      fixed_share_ = std::lerp(fixed_share_, std::clamp(share, 0.0, 1.0),
+                               std::max(kSmoothing, 1.0 / ++measurements_of_several_));
+    }
+    add(spent.seconds() / cost_of(work), now, work.calls);
+  }
+
   // `seconds` is the mean of `count` micro-batches. A single stall counts as at most kOutlier times
   // the estimate.
   void add(double seconds, Instant now, uint32_t count = 1) {
-    constexpr double kSmoothing = 0.3, kOutlier = 3;
+    constexpr double kOutlier = 3;
     seconds = std::max(seconds, 1e-9);
     const double outlier = std::exchange(outlier_, seconds > kOutlier * seconds_ ? seconds : 0);
     const bool has_fallen = seconds_ == 0 || kOutlier * seconds < seconds_;
@@ -63,6 +85,8 @@ class SpeedEstimate {
 
  private:
   double seconds_;
+  double fixed_share_ = 0;  // of `seconds_`: what a call takes however many micro-batches it has
+  uint64_t measurements_of_several_ = 0;
   bool is_settled_;
   uint32_t count_ = 0;  // the measurements until it has settled
   double unsettled_seconds_ = 0, warm_up_seconds_ = 0;

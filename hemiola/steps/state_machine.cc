@@ -18,7 +18,7 @@ StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
   steps.is_receiving_state = steps.waits_for_device = false;
   if (steps.rows) rows_.emplace(steps, self, static_cast<uint32_t>(members.size()));
   if (self == kLeader)
-    coordinator_.emplace(steps.options, steps.accumulator, steps.usual_step, members,
+    coordinator_.emplace(steps.options, steps.accumulator, steps.as_leader, members,
                          std::move(cluster));
 }
 
@@ -84,9 +84,12 @@ void StepStateMachine::send_status(Outbox& out) {
                     steps_.is_newcomer,
                     steps_.late_steps};
   if (steps_.rows) status.rows = steps_.rows->status();
-  for (const Enqueued& one : steps_.enqueued) status.enqueued.push_back(one.index);
+  for (const Enqueued& one : steps_.enqueued) status.enqueued.push_back(one.of);
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   if (steps_.options.tuning.sabotage == Sabotage::forgets_enqueued) status.enqueued.clear();
+  if (steps_.options.tuning.sabotage == Sabotage::reports_first_of_several) {
+    for (MicroBatchReport& report : status.added) report.of.count = 1;
+  }
   reported_ = steps_.added.size();
   out.send(kLeader, Kind::step_status, encode(status));
 }
@@ -128,7 +131,7 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       claim_answer_ = decode<Claim>(message.body);
       // The new assignment may be the same micro-batch that the program began in an earlier
       // generation and has just claimed. It must not be computed again.
-      if (assignment_ && assignment_->index == claim_answer_->index) assignment_.reset();
+      if (assignment_ && assignment_->last == claim_answer_->of) assignment_.reset();
       return;
     case Kind::local_step_plan:
       return on_plan(decode<LocalStepPlan>(message.body));
@@ -206,7 +209,7 @@ void StepStateMachine::report_result_if_complete(Outbox& out) {
 
 void StepStateMachine::on_assignment(Assignment assignment, Instant now) {
   assigned_at_ = now;
-  begun_ = 0;
+  begun_ = {};
   lease_ = Lease(std::move(assignment));
   assignment_ = lease_.current();
 }
@@ -219,10 +222,9 @@ void StepStateMachine::on_lease_revoked(Outbox& out) {
 }
 
 void StepStateMachine::send_claim(Claim claim, Instant now, Outbox& out) {
-  claim.computed = std::exchange(begun_, 0);
+  claim.computed = std::exchange(begun_, {});
   claim.spent = now - assigned_at_;
-  if (claim.computed > 0)
-    steps_.speed.add(claim.spent.seconds() / claim.computed, now, claim.computed);
+  if (claim.computed.calls > 0) steps_.speed.add(claim.computed, claim.spent, now);
   out.send(kLeader, Kind::claim, encode(claim));
 }
 
@@ -311,13 +313,15 @@ bool StepStateMachine::serve_next(NextMicroBatch& call, Instant now) {
   }
   if (audit_) {
     auditing_since_ = now;
-    call.assignment = {audit_->index};
+    call.assignment = {{audit_->index}};
     return call.is_audit = true;
   }
   call.assignment = std::exchange(assignment_, std::nullopt);
-  if (call.assignment && is_alone_ && !steps_.has_sum()) steps_.accumulator.release_result();
-  begun_ += call.assignment.has_value();
-  return call.assignment.has_value();
+  if (!call.assignment) return false;
+  if (is_alone_ && !steps_.has_sum()) steps_.accumulator.release_result();
+  begun_.micro_batches += call.assignment->last.count;
+  ++begun_.calls;
+  return true;
 }
 
 void StepStateMachine::answer_audit(AuditAnswer answer, Instant now, Outbox& out) {
@@ -376,8 +380,7 @@ bool StepStateMachine::serve_arrival(Arrive& call, Instant now, Outbox& out) {
 bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Instant now, Outbox& out) {
   Claim& claim = call.claim;
   if (call.only_if_leased && !lease_.is_granted()) return true;
-  require_well_formed(has_claimed_ || !lease_.is_granted() ||
-                      lease_.current().index == claim.index);
+  require_well_formed(has_claimed_ || !lease_.is_granted() || lease_.current().last == claim.of);
   if (has_claimed_) {
     if (!claim_answer_) return false;
     has_claimed_ = false;

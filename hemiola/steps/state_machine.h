@@ -13,6 +13,9 @@
 //   4. When all nodes have the result, the leader *opens* the next step, which commits this one.
 //      Only then do the programs see the result.
 //
+// A node may compute several consecutive micro-batches at once. They are then assigned, claimed and
+// reported together. Audits take single ones, which every node can compute.
+//
 // Tables follow the same steps (rows/exchange.h).
 //
 // Points 3 and 4 need nothing from the programs, so one that is still busy with a duplicated
@@ -117,7 +120,7 @@ class StepStateMachine : public StateMachine {
   std::optional<AuditRequest> audit_;
   Lease lease_;
   Instant assigned_at_;
-  uint32_t begun_ = 0;  // micro-batches since then
+  Computed begun_;  // since then
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;
 };

@@ -194,11 +194,13 @@ struct StepMemory {
   std::span<float> results;
 };
 
-// A micro-batch of the current step (steps_ahead is 0) or of the next one (1).
+// Micro-batches of the current step (steps_ahead is 0) or of the next one (1), to compute at once.
 struct UpcomingMicroBatch {
   uint32_t steps_ahead = 0;
-  uint32_t index = 0;
+  uint32_t index = 0, count = 1;
 };
+
+inline constexpr uint32_t kMostAtOnce = 1024;
 
 // What a program does only because of Hemiola.
 enum class OwnWork : uint8_t {
@@ -221,7 +223,13 @@ class ExactSteps {
   // This worker's share of the micro-batches 0 to count - 1 of the current step, which may be none.
   // The body must call contribute(), and must not leave the loop. When the loop ends, the step is
   // committed: every worker that survives has the same result.
-  Loop<uint32_t> micro_batches(uint32_t count);
+  //
+  // A worker with more memory may take up to `most_at_once` consecutive micro-batches in one
+  // iteration, and contribute their weighted mean with the sum of their weights. That changes the
+  // rounding, so the worker takes only one while the job promises equal bits.
+  Loop<uint32_t> micro_batches(uint32_t count, uint32_t most_at_once = 1);
+  // How many micro-batches the current iteration has, from the loop's value on.
+  uint32_t at_once() const;
   // Returns whether this contribution counts. It does not if another worker was faster with the
   // same micro-batch. The memory may be used again as soon as the call returns. A device may then
   // still be computing this micro-batch, but no earlier one.

@@ -317,8 +317,9 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker.def("steps", [](Self self, uint64_t count, const std::string& data) {
     return self.open_loop([&](Run&) { return self.exact().steps(count, data); }, kSameValue);
   });
-  worker.def("micro_batches", [](Self self, uint32_t count) {
-    return self.open_loop([&](Run&) { return self.exact().micro_batches(count); }, kSameValue);
+  worker.def("micro_batches", [](Self self, uint32_t count, uint32_t most_at_once) {
+    return self.open_loop([&](Run&) { return self.exact().micro_batches(count, most_at_once); },
+                          kSameValue);
   });
   worker.def("result", [](Self self, size_t tensor) -> nb::object {
     const auto result = self.call([&](Run&) { return self.exact().result(tensor); });
@@ -347,11 +348,11 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
     self.call_for_effect([](Run& run) { run.events().erase_progress_bar(); });
   });
   worker.def("upcoming", [](Self self) {
-    nb::list pairs;
+    nb::list upcoming;
     for (const auto& next : self.call([&](Run&) { return self.exact().upcoming(); })) {
-      pairs.append(nb::make_tuple(next.steps_ahead, next.index));
+      upcoming.append(nb::make_tuple(next.steps_ahead, next.index, next.count));
     }
-    return pairs;
+    return upcoming;
   });
   worker.def("add_metrics", [](Self self, const NamedNumbers& pairs) {
     self.call_for_effect([&](Run&) { self.exact().add_metrics(metrics_of(pairs)); });
@@ -370,6 +371,7 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   };
   worker.def("steps_done", getter(&ExactSteps::steps_done))
       .def("loop_number", getter(&ExactSteps::loop_number))
+      .def("at_once", getter(&ExactSteps::at_once))
       .def("is_audit", getter(&ExactSteps::is_audit))
       .def("is_local", getter(&ExactSteps::is_local))
       .def("has_late_members", getter(&ExactSteps::has_late_members))

@@ -39,9 +39,9 @@ def on_ray(words, command):
 
     from ._base.optional import import_optional
     from ._core import Error
-    if has_option(words, "--listen", "--hosts", "--gpus-per-node"):
-        raise Error("Ray chooses the machines and their GPUs; leave out --listen, --hosts and "
-                    "--gpus-per-node")
+    for option in "--listen", "--hosts", "--gpus-per-node", "--micro-batches-at-once":
+        if has_option(words, option):
+            raise Error(f"Ray chooses the machines and their GPUs; leave out {option}")
     ray = import_optional("ray", "--on ray")
     from .ray._launcher import RayLauncher
     try:

@@ -3,14 +3,13 @@
 import os
 import secrets
 import signal
-import socket
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 from conftest import COMMAND, wait_until
-from jobs import TIMEOUT_S, Job, write_script
+from jobs import TIMEOUT_S, Job, free_address, write_script
 
 TRAIN = """
     import hemiola
@@ -29,11 +28,6 @@ def scripts(monkeypatch):
 
 def parent(text):
     return write_script(f"import os, subprocess, sys, hemiola\n{text}\n", "parent.py")
-
-
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 def trained():

@@ -8,6 +8,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import textwrap
@@ -22,6 +23,11 @@ _numbers = itertools.count(1)
 def write_script(text, name="train.py"):
     Path(name).write_text(textwrap.dedent(text))
     return name
+
+
+def free_address():
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 def events_in(path, kind, **fields):

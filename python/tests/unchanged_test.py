@@ -11,10 +11,9 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from child_process_test import free_address
 from conftest import COMMAND, ROOT
 from device import fake_cuda
-from jobs import TIMEOUT_S, Job, write_script
+from jobs import TIMEOUT_S, Job, free_address, write_script
 
 PROGRAM = Path(__file__).with_name("unchanged_program.py")
 

@@ -97,12 +97,34 @@ TEST(Audits, No_healthy_machine_is_accused_whatever_fails) {
     FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, {}, healthy_hardware(seed));
     if (seed % kNatures == kAwkward) job.with_awkward_timing();
     if (seed / kNatures % 3 == 0) job.with_slow_loading();
+    if (seed / kNatures % 2 == 0) job.with_unequal_sizes();
     ASSERT_EQ(job.run({}, tally), "") << replay_hint;
     ASSERT_TRUE(std::ranges::none_of(job.processes(), is_accused)) << replay_hint;
   }
   if (all_seeds.size() < 100) return;
   EXPECT_GT(tally.finished, all_seeds.size() * 95 / 100);
   EXPECT_GT(tally.joins, all_seeds.size() / 2);
+}
+
+TEST(Audits, A_huge_gradient_among_several_that_were_computed_at_once_is_confirmed) {
+  Training training{.micro_batches = 19};
+  training.after_gradient = [](uint64_t step, std::span<float> gradient) {
+    if (step == 3 && gradient[0] > gradient[1] + 2) gradient[2] = 1e12;
+  };
+  for (const uint64_t seed : seeds(20, 200)) {
+    uint32_t repeats = 0;
+    const Hardware hardware{.machines = {0, 1, 2, 3, 4, 5},
+                            .first_nodes = 3,
+                            .has_crashes = false,
+                            .on_log = [&](Instant, std::string_view line) {
+                              repeats += line.contains("step 4 is repeated");
+                              EXPECT_FALSE(line.contains("differs")) << line << replay(seed);
+                            }};
+    Tally tally;
+    FaultyJob job(seed, Sabotage::none, false, training, hardware);
+    EXPECT_EQ(job.with_unequal_sizes().run({}, tally), "") << replay(seed);
+    EXPECT_EQ(repeats, 1u) << replay(seed);
+  }
 }
 
 TEST(Audits, The_oracle_sees_the_accusation_of_a_machine_that_hides_its_device) {

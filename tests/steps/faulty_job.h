@@ -20,7 +20,7 @@ inline constexpr uint32_t kMaxNodes = 6;
 
 struct Tally {
   uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, duplicates = 0;
-  uint64_t replayed_steps = 0;
+  uint64_t replayed_steps = 0, counted_together = 0;
 };
 
 // For jobs whose machines or faults are not random.
@@ -70,6 +70,12 @@ class FaultyJob {
   }
   FaultyJob& with_hung_device() {
     hung_instance_ = 1 + seed_ % nodes_;
+    return *this;
+  }
+
+  // Each process takes up to 1, 2, 3 or 8 micro-batches at once. The bits then depend on the seed.
+  FaultyJob& with_unequal_sizes() {
+    has_unequal_sizes_ = true;
     return *this;
   }
 
@@ -130,16 +136,21 @@ class FaultyJob {
 
     bool finished = false;
     for (const Process& process : processes_) {
-      if (!training_.scheme.empty()) {
+      // The others may repeat a lost leader's last step with other sizes, and so with other bits.
+      const bool is_compared =
+          !hardware_ && (!has_unequal_sizes_ || process.seen.hashes.contains("the end"));
+      if (is_compared && (!training_.scheme.empty() || has_unequal_sizes_)) {
         expected.hashes.insert(process.seen.hashes.begin(), process.seen.hashes.end());
       }
-      if (hardware_) expected = process.seen;
-      if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
+      if (auto wrong = first_difference(process.seen, is_compared ? expected : process.seen);
+          !wrong.empty())
+        return wrong;
       if (!hardware_ && process.error && is_exclusion(*process.error))
         return "a healthy node is left out";
       finished = finished || process.seen.hashes.contains("the end");
       tally.joins += process.instance > nodes_ && process.seen.has_model;
       tally.replayed_steps += process.seen.replayed_steps;
+      tally.counted_together += process.seen.counted_together;
       tally.duplicates += process.seen.rejected;
     }
     if (auto wrong = check_local_steps(); !wrong.empty()) return wrong;
@@ -292,6 +303,7 @@ class FaultyJob {
       training.device = timing;
     if (process.instance > nodes_ && longest_loading_ > 0)
       training.seconds_to_load = Random(mix(seed)).uniform(0, longest_loading_);
+    if (has_unequal_sizes_) training.most_at_once = std::array{1, 2, 3, 8}[mix(seed, 2) % 4];
     if (is_awkward_) training.awkward.emplace(seed);
     if (hardware_ && hardware_->adapt) hardware_->adapt(process.id, training);
     return training;
@@ -367,7 +379,7 @@ class FaultyJob {
   std::vector<Instant> kill_times_;  // the next one is last
   Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
   Duration fault_window_ = milliseconds(1200), time_limit_ = seconds(120);
-  bool is_awkward_ = false;
+  bool is_awkward_ = false, has_unequal_sizes_ = false;
   double device_share_ = 0, repair_budget_ = steps::Tuning{}.repair_budget;
   double longest_loading_ = 0, audit_budget_ = hardware_ ? 1 : steps::Tuning{}.audit_budget;
   uint32_t most_late_steps_ = steps::Tuning{}.most_late_steps;

@@ -286,6 +286,45 @@ Training local_training(uint64_t seed) {
   return {.steps_per_epoch = 14, .scheme = schemes[seed % schemes.size()]};
 }
 
+// The seed chooses between fixed point, float32, compression, tables and local steps.
+std::string run_with_unequal_sizes(uint64_t seed, Sabotage sabotage, Tally& tally,
+                                   bool verbose = false) {
+  Training training = seed % 5 == 4 ? local_training(seed) : Training{};
+  training.micro_batches = 19;
+  if (seed % 5 == 1) training.precision = SumPrecision::float32;
+  if (seed % 5 == 2) training.compress = "quantise(8)";
+  training.has_tables = seed % 5 == 3;
+  FaultyJob job(seed, sabotage, verbose, training);
+  if (seed % 3 == 0) job.with_leases();
+  if (seed % 7 == 0) job.with_slow_loading();
+  if (seed % 5 != 1) job.with_devices();
+  return job.with_unequal_sizes().run({}, tally);
+}
+
+TEST(StepFaults, Micro_batches_count_once_however_many_each_node_takes_at_once) {
+  const Seeds all_seeds = seeds(210, 6'300);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    ASSERT_EQ(run_with_unequal_sizes(seed, Sabotage::none, tally, all_seeds.size() == 1), "")
+        << replay_hint;
+  }
+  if (all_seeds.size() < 100) return;
+  EXPECT_GT(tally.finished, all_seeds.size() * 9 / 10);
+  EXPECT_GT(tally.counted_together, 20 * all_seeds.size());
+  EXPECT_GT(tally.duplicates, all_seeds.size());
+}
+
+TEST(StepFaults, A_micro_batch_that_counts_alone_and_with_others_is_caught) {
+  Tally tally;
+  bool is_caught = false;
+  for (uint64_t seed = 5; seed <= 250 && !is_caught; seed += 5) {
+    is_caught = run_with_unequal_sizes(seed, Sabotage::reports_first_of_several, tally)
+                    .contains("not the mean of its micro-batches");
+  }
+  EXPECT_TRUE(is_caught);
+}
+
 TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
   const Seeds all_seeds = seeds(140, 2'100);
   Tally tally;

@@ -189,6 +189,7 @@ class Trainer {
             .check_every = 4,
             .weights = [this] { return ExactModel::Weights{hash_bytes(bytes()), {norm()}}; },
             .rounding = [this] { return training_.rounding; },
+            .is_deterministic = [this] { return !training_.most_at_once; },
             .expects_overflow = [this] { return training_.has_loss_scaler; },
             .precision = training_.precision,
             .identity = training_.identity,
@@ -210,29 +211,72 @@ class Trainer {
     seen_.hashes[position] = hash;
   }
 
-  void compute(uint64_t step, uint32_t index) {
+  struct Gradient {
+    std::array<float, kWeights> dense{};
+    double loss = 0, weight = 0;
+    bool has_rare = false;
+  };
+
+  Gradient gradient_of(uint64_t step, uint32_t index, float mean_of_rows) {
     Random random(mix(step, index));
-    std::array<float, kWeights> gradient;
-    double loss = 0;
-    const auto rows = tables_ ? tables_->train(step, index, model_.weights[0]) : Tables::Read{};
+    Gradient gradient;
     for (size_t i = 0; i < kWeights; ++i) {
-      const double error = model_.weights[i] - 1 - random.normal() - rows.mean;
-      gradient[i] = static_cast<float>(
+      const double error = model_.weights[i] - 1 - random.normal() - mean_of_rows;
+      gradient.dense[i] = static_cast<float>(
           error * (step == kStepWithSpike && training_.scheme.empty() ? 1e6 : 1));
-      loss += error * error;
+      gradient.loss += error * error;
     }
+    if (training_.has_awkward_noise) awkward_->round(step, index, gradient.dense);
+    if (training_.after_gradient) training_.after_gradient(step, gradient.dense);
+    gradient.has_rare = random.chance(0.1);
+    gradient.weight = static_cast<double>(1 + random.below(9));
+    return gradient;
+  }
+
+  Gradient mean_gradient(uint64_t step, uint32_t first, uint32_t count, float mean_of_rows = 0) {
+    Gradient mean = gradient_of(step, first, mean_of_rows);
+    for (uint32_t index = first + 1; index < first + count; ++index) {
+      const Gradient next = gradient_of(step, index, mean_of_rows);
+      const double share = next.weight / (mean.weight += next.weight);
+      for (size_t i = 0; i < kWeights; ++i)
+        mean.dense[i] += static_cast<float>(share) * (next.dense[i] - mean.dense[i]);
+      mean.loss += share * (next.loss - mean.loss);
+    }
+    return mean;
+  }
+
+  void check_mean(uint64_t step) {
+    const Gradient expected = mean_gradient(step, 0, training_.micro_batches);
+    const auto is_close = [step](float a, float b) {
+      return std::abs(a - b) < (step == kStepWithSpike ? 100 : 1e-4);
+    };
+    const StepTotals& totals = exact_.totals();
+    if (!std::ranges::equal(result(kDense), expected.dense, is_close) ||
+        std::abs(totals.values.at(0) / expected.loss - 1) > 1e-6 ||
+        totals.examples != training_.micro_batches * kExamplesPerMicroBatch)
+      seen_.violation = fmt::format("step {} is not the mean of its micro-batches", step);
+  }
+
+  void compute_micro_batches(uint64_t step) {
+    for (const uint32_t index :
+         exact_.micro_batches(training_.micro_batches, training_.most_at_once.value_or(1)))
+      compute(step, index, exact_.at_once());
+  }
+
+  void compute(uint64_t step, uint32_t index, uint32_t count) {
+    if (count > (exact_.is_audit() ? 1 : training_.most_at_once.value_or(1)))
+      seen_.violation = "a node has got too many micro-batches at once";
+    const auto rows = tables_ ? tables_->train(step, index, model_.weights[0]) : Tables::Read{};
     if (awkward_) run_.spend(awkward_->next_compilation() * kSecondsPerMicroBatch);
-    if (training_.has_awkward_noise) awkward_->round(step, index, gradient);
-    if (training_.after_gradient) training_.after_gradient(step, gradient);
+    const auto [gradient, loss, weight, has_rare] = mean_gradient(step, index, count, rows.mean);
     std::vector<float> counts(training_.micro_batches);
-    counts[index] = 1;
+    std::ranges::fill(std::span(counts).subspan(index, count), 1);
     const std::span<const float> all(gradient);
-    Contribution contribution{
-        .tensors = {all, counts, all.first(random.chance(0.1) ? kRareWeights : 0)},
-        .examples = kExamplesPerMicroBatch,
-        .weight = static_cast<double>(1 + random.below(9)),
-        .values = {loss},
-        .device = exact_.is_audit() ? nullptr : device_};
+    Contribution contribution{.tensors = {all, counts, all.first(has_rare ? kRareWeights : 0)},
+                              .examples = count * kExamplesPerMicroBatch,
+                              .weight = weight,
+                              .values = {loss},
+                              .device = exact_.is_audit() ? nullptr : device_};
     const std::vector<float> wide = wide_gradient(step, index);
     if (!training_.compress.empty()) contribution.tensors.emplace_back(wide);
     if (contribution.device && device_->launch(contribution) > 2)
@@ -243,10 +287,11 @@ class Trainer {
     if (tables_ && (counted || !rows.is_initial))
       observe(fmt::format("the rows of micro-batch {} of step {}", index, step), rows.hash);
     if (exact_.is_local()) {
-      seen_.trained_locally.emplace_back(step, index);
+      for (uint32_t i = 0; i < count; ++i) seen_.trained_locally.emplace_back(step, index + i);
       own_gradient_.assign(gradient.begin(), gradient.end());
     }
     ++seen_.computed;
+    seen_.counted_together += counted && count > 1;
     seen_.rejected += !counted && !is_audit;
   }
 
@@ -269,7 +314,7 @@ class Trainer {
   void take_local_step() {
     const uint64_t step = exact_.steps_done();
     own_gradient_.clear();
-    for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
+    compute_micro_batches(step);
     update(own_gradient_);
     model_.learning_rate *= 0.99F;
     observe(fmt::format("step {}", step), std::bit_cast<uint32_t>(model_.learning_rate));
@@ -285,7 +330,7 @@ class Trainer {
     if (exact_.is_local()) return take_local_step();
     const uint64_t step = exact_.steps_done();
     if (device_) device_->begin_step(step);
-    for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
+    compute_micro_batches(step);
     model_before_step_ = model_;
     const auto counts = result(kCounts);
     if (const auto* address = exact_.result(kCounts).data(); address != last_result_) {
@@ -295,6 +340,8 @@ class Trainer {
     if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
+    if (training_.most_at_once && !tables_ && !training_.after_gradient && !awkward_)
+      check_mean(step);
     const bool skips = training_.has_loss_scaler && !std::isfinite(result(kDense)[0]);
     seen_.skipped_updates += skips;
     if (!skips) update(result(kDense));

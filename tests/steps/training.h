@@ -25,6 +25,8 @@ struct Training {
   int epochs = 3;
   uint32_t steps_per_epoch = 5;
   uint32_t micro_batches = 7;  // per step
+  // If set, it promises no equal bits, and compares each result with the mean that it should be.
+  std::optional<uint32_t> most_at_once = {};
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;  // it also asks for checkpoints in the middle of epochs
   // It evaluates other weights, as programs do with a moving average, and then restores its own
@@ -68,6 +70,7 @@ struct Observations {
   std::string violation;  // describes an error of Hemiola, e.g. a micro-batch counted twice
   // Numbers of micro-batches.
   uint64_t computed = 0, rejected = 0;
+  uint64_t counted_together = 0;
   uint64_t replayed_steps = 0;   // as a late member
   uint64_t skipped_updates = 0;  // by the loss scaler
   // A pair (step, index) for each micro-batch that it has computed in local steps.

@@ -174,16 +174,24 @@ void UnequalFleet::train(Run& run, size_t machine) {
              std::memcpy(weights.data(), saved.data(), weights.size() * sizeof(float));
            },
        .hash = [&] { return hash_bytes(std::as_bytes(std::span(weights).first(kChanging))); },
+       .is_deterministic =
+           [this] {
+             return std::ranges::max(job_.machines, {}, &FleetMachine::most_at_once).most_at_once ==
+                    1;
+           },
        .averaged = {weights}});
   job_.declare(run);
   for (const uint64_t step : exact.steps(UINT32_MAX)) {
     const bool ends_epoch = job_.epoch_steps > 0 && (step + 1) % job_.epoch_steps == 0;
-    for (const uint32_t index : exact.micro_batches(ends_epoch ? 1 : job_.micro_batches)) {
+    for (const uint32_t index : exact.micro_batches(ends_epoch ? 1 : job_.micro_batches,
+                                                    job_.machines[machine].most_at_once)) {
+      const uint32_t count = exact.at_once();
+      if (job_.call_seconds > 0) run.spend(job_.call_seconds);
       job_.before_work(run, machine, FleetWork::micro_batch);
       Random random(mix(step, index));
       for (size_t i = 0; i < kChanging; ++i)
         gradient[i] = weights[i] - 1 - static_cast<float>(random.normal());
-      computed_[machine] += exact.contribute({.tensors = {gradient}, .examples = 1});
+      computed_[machine] += count * exact.contribute({.tensors = {gradient}, .examples = count});
     }
     job_.before_work(run, machine, FleetWork::update);
     const std::span<const float> total = exact.is_local() ? gradient : exact.result(0);

@@ -23,7 +23,8 @@ struct FleetMachine {
   uint32_t nodes = 1;
   double warm_up_seconds = 0;  // of each process, before it asks to be admitted
   bool is_launchers = false;
-  bool comes_later = false;  // see UnequalFleet::add(); such machines must be the last
+  uint32_t most_at_once = 1;  // the job promises equal bits unless a machine has more
+  bool comes_later = false;   // see UnequalFleet::add(); such machines must be the last
 };
 
 // What a program is about to do.
@@ -34,6 +35,7 @@ struct FleetJob {
   size_t values = 50'000;
   uint32_t micro_batches = 16;
   double micro_batch_seconds = 0.05;  // at speed 1
+  double call_seconds = 0;            // in addition, however many micro-batches the call has
   double noise = 0.1;                 // see ComputerModel::spread
   std::string scheme = {};
   std::vector<std::string> settings = {};

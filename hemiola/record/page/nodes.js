@@ -38,6 +38,8 @@ function nodeTable(run, nodes) {
     run.nodes.some(({host}) => host) && {title: "Host", kind: "optional", cell: ({host}) => host},
     hasPeers && {title: "Share of work", kind: "bars", cell: share},
     hasPeers && {title: "Speed", kind: "bars", cell: speed},
+    run.nodes.some((node) => node.at_once > 1) &&
+      {title: "Micro-batches at once", kind: "number", cell: (node) => String(node.at_once || "–")},
     {title: "Time", kind: "time",
      cell: (node) => activityBar(`Node ${node.node}`, node.activity_seconds)},
     {title: "Examples", kind: "number.optional", cell: ({examples}) => formatCount(examples)},

@@ -221,8 +221,9 @@ void Node::publish(const std::vector<standbys::Standing>& standings) {
 void Node::prepare_saving_alone(const JobOver& over) {
   // After other endings the job continues, has saved, or has a state that is not worth saving.
   const ErrorCode code = code_of(over);
+  const bool is_failure = code == ErrorCode::job_failed || code == ErrorCode::too_many_at_once;
   const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
-                              (code == ErrorCode::job_failed && !over.node_only_failure);
+                              (is_failure && !over.node_only_failure);
   if (!checkpoints_ || !declared().exact_steps() || declared().has_exact_tables()) return;
   Worker& worker = *workers_[0];
   const auto self = std::ranges::find(members_, self_, &Member::node);

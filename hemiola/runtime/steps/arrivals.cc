@@ -21,6 +21,7 @@ Arrivals::Check Arrivals::check_in(uint64_t generation) const {
 
 steps::Arrival Arrivals::arrival(uint64_t generation, Instant now) const {
   steps::Arrival arrival{position_.pass(), model_.steps_done(), model_.micro_batches()};
+  arrival.most_at_once = model_.most_at_once();
   arrival.can_afford_repair = now >= next_repair_;
   arrival.promises_equal_bits = model_.promises_equal_bits();
   if (const Check check = check_in(generation); check != Check::none) {

@@ -14,32 +14,35 @@ void LocalSteps::begin(const steps::TakeShare& call, Instant now) {
   outcome_ = {.pause = call.pause_follows};
 }
 
-std::optional<uint32_t> LocalSteps::next(std::vector<UpcomingMicroBatch>& upcoming) {
+std::optional<steps::MicroBatches> LocalSteps::next(uint32_t most_at_once,
+                                                    std::vector<UpcomingMicroBatch>& upcoming) {
   constexpr size_t kMostUpcoming = 8;
   if (left_.empty()) return std::nullopt;
-  const uint32_t index = left_.first++;
+  const steps::MicroBatches taken{left_.first, std::min(most_at_once, left_.end - left_.first)};
+  left_.first += taken.count;
   upcoming.clear();
   for (const auto& [ahead, share] : {std::pair(0u, left_), std::pair(1u, next_share_)}) {
-    for (uint32_t i = share.first; i < share.end && upcoming.size() < kMostUpcoming; ++i) {
-      upcoming.push_back({ahead, i});
+    for (uint32_t i = share.first; i < share.end && upcoming.size() < kMostUpcoming;
+         i += most_at_once) {
+      upcoming.push_back({ahead, i, std::min(most_at_once, share.end - i)});
     }
   }
-  return index;
+  return taken;
 }
 
-void LocalSteps::add(uint64_t step, uint32_t index, const Contribution& contribution) {
+void LocalSteps::add(uint64_t step, steps::MicroBatches of, const Contribution& contribution) {
   auto summary = contribution.device ? contribution.device->summarise() : nullptr;
   if (is_on_device()) add_summary();
-  ++outcome_.micro_batches;
+  outcome_.micro_batches += of.count;
   outcome_.totals.examples = open_.examples += contribution.examples;
-  on_device_ = {std::move(summary), step, index, contribution.examples};
+  on_device_ = {std::move(summary), step, contribution.examples, of};
   if (!is_on_device()) return add_numbers(contribution.weight_in_mean(), contribution.values);
   if (meter_.is_slowed_down()) add_summary();  // the delay is a multiple of its time
 }
 
 void LocalSteps::wait_for_device() {
   if (!is_on_device()) return;
-  meter_.begin_work(WorkNote::Kind::micro_batch, on_device_.step, on_device_.index);
+  meter_.begin_work(WorkNote::Kind::micro_batch, on_device_.step, on_device_.of.first);
   add_summary();
   meter_.end_work();
 }
@@ -48,7 +51,7 @@ void LocalSteps::add_summary() {
   on_device_.summary->wait();
   const OnDevice done = std::exchange(on_device_, {});
   const MicroBatchSummary::Numbers& numbers = *done.summary->poll();
-  device_seconds_ = numbers.seconds;
+  device_seconds_ = numbers.seconds / done.of.count;
   meter_.set_time_on_device(seconds(numbers.seconds));
   add_numbers(numbers.weight < 0 ? static_cast<double>(done.examples) : numbers.weight,
               numbers.values);

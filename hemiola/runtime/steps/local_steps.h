@@ -26,8 +26,9 @@ class LocalSteps {
   LocalSteps(EpochRecords& records, MeteredWorker& meter) : records_(records), meter_(meter) {}
 
   void begin(const steps::TakeShare& call, Instant now);
-  std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
-  void add(uint64_t step, uint32_t index, const Contribution& contribution);
+  std::optional<steps::MicroBatches> next(uint32_t most_at_once,
+                                          std::vector<UpcomingMicroBatch>& upcoming);
+  void add(uint64_t step, steps::MicroBatches of, const Contribution& contribution);
   bool is_on_device() const { return on_device_.summary != nullptr; }
   // The wait counts as the micro-batch, so that a device that hangs shows as one that does.
   void wait_for_device();
@@ -51,7 +52,8 @@ class LocalSteps {
 
   struct OnDevice {
     std::shared_ptr<MicroBatchSummary> summary;
-    uint64_t step = 0, index = 0, examples = 0;
+    uint64_t step = 0, examples = 0;
+    steps::MicroBatches of = {};
   };
 
   void add_summary();

@@ -15,13 +15,17 @@ bool runs_ahead(const WorkerGeneration& generation, const Contribution& contribu
 
 }  // namespace
 
-std::optional<uint32_t> MicroBatchLoop::first(uint32_t count) {
+std::optional<uint32_t> MicroBatchLoop::first(uint32_t count, uint32_t most_at_once) {
   constexpr uint32_t kMaxMicroBatches = 1 << 20;
   if (count == 0 || count > kMaxMicroBatches) {
     throw Error(
         fmt::format("a step must have 1 to {} micro-batches, not {}", kMaxMicroBatches, count));
   }
-  model_.begin_step(count);
+  if (most_at_once == 0 || most_at_once > kMostAtOnce) {
+    throw Error(fmt::format("a worker can take 1 to {} micro-batches at once, not {}", kMostAtOnce,
+                            most_at_once));
+  }
+  model_.begin_step(count, most_at_once);
   if (model_.is_local()) take_share();
   return next();
 }
@@ -33,7 +37,7 @@ void MicroBatchLoop::take_share() {
     steps::TakeShare take;
     take.begun = {model_.steps_done(), model_.micro_batches(),
                   !generation.averaging.is_running || boundaries_.wants_pause(generation),
-                  local_.take_measurement()};
+                  local_.take_measurement(), model_.most_at_once()};
     call_steps(generation, take);
     local_.begin(take, busy_time(generation));
   };
@@ -50,20 +54,19 @@ bool MicroBatchLoop::meet(WorkerGeneration& generation) {
 std::optional<uint32_t> MicroBatchLoop::next() {
   if (computing_) {
     throw Error(fmt::format("micro-batch {} of step {} has ended without a call of contribute()",
-                            *computing_, model_.steps_done() + 1));
+                            computing_->first, model_.steps_done() + 1));
   }
   if (model_.is_local()) {
-    computing_ = local_.next(upcoming_);
+    computing_ = local_.next(model_.most_at_once(), upcoming_);
     if (!computing_) end_step({local_.end(model_.last_step())});
   } else {
     next_exact();
   }
-  if (computing_) {
-    pushes_.begin_micro_batch();
-    meter_.begin_micro_batch(model_.steps_done(), model_.micro_batches());
-    meter_.begin_work(WorkNote::Kind::micro_batch, model_.steps_done(), *computing_);
-  }
-  return computing_;
+  if (!computing_) return std::nullopt;
+  pushes_.begin_micro_batch();
+  meter_.begin_micro_batch(model_.steps_done(), model_.micro_batches(), model_.most_at_once());
+  meter_.begin_work(WorkNote::Kind::micro_batch, model_.steps_done(), computing_->first);
+  return computing_->first;
 }
 
 // The program never blocks in the engine while its device is computing. A device that hangs thus
@@ -94,7 +97,7 @@ void MicroBatchLoop::take_next(bool only_if_leased) {
     if (next.committed) return end_step(*next.committed);
     if (!next.assignment) return;
     began_ = generation.port.peek_time();
-    computing_ = next.assignment->index;
+    computing_ = next.assignment->last;
     is_audit_ = next.is_audit;
     upcoming_ = std::move(next.assignment->upcoming);
   };
@@ -125,13 +128,13 @@ void MicroBatchLoop::require_valid(const Contribution& contribution) const {
 
 bool MicroBatchLoop::contribute(const Contribution& contribution) {
   require_valid(contribution);
-  const uint32_t index = *std::exchange(computing_, std::nullopt);
+  const steps::MicroBatches of = *std::exchange(computing_, std::nullopt);
   std::vector<steps::RowGradient> rows = pushes_.end_micro_batch();
   if (!model_.is_local()) {
-    return contribute_exact({index, contribution, std::move(rows),
+    return contribute_exact({of, contribution, std::move(rows),
                              contribution.device ? contribution.device->summarise() : nullptr});
   }
-  local_.add(model_.steps_done(), index, contribution);
+  local_.add(model_.steps_done(), of, contribution);
   meter_.end_work();
   slot_.try_once(
       [&](WorkerGeneration& generation) { generation.cost_injector.step(contribution.examples); },
@@ -185,13 +188,13 @@ void MicroBatchLoop::claim_and_add(WorkerGeneration& generation, Offer& offer,
                                    bool only_if_leased) {
   steps::ClaimMicroBatch claim;
   claim.claim = {.step = model_.steps_done(),
-                 .index = offer.index,
+                 .of = offer.of,
                  .runs_ahead = runs_ahead(generation, offer.what)};
   claim.only_if_leased = only_if_leased;
   call_steps(generation, claim);
   if (!claim.claim.accepted) return;
   const Instant began = generation.port.peek_time();
-  generation.node.steps->add(offer.index, model_.micro_batches(), offer.what, offer.summary,
+  generation.node.steps->add(offer.of, model_.micro_batches(), offer.what, offer.summary,
                              std::move(offer.rows));
   offer.is_added = true;
   if (!offer.summary) meter_.add_own_time(OwnWork::adding, generation.port.peek_time() - began);

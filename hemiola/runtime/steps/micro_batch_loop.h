@@ -24,16 +24,17 @@ class MicroBatchLoop {
         boundaries_(boundaries),
         meter_(meter) {}
 
-  std::optional<uint32_t> first(uint32_t count);
+  std::optional<uint32_t> first(uint32_t count, uint32_t most_at_once);
   std::optional<uint32_t> next();
   bool contribute(const Contribution& contribution);
+  uint32_t at_once() const { return computing_ ? computing_->count : 0; }
   bool is_audit() const { return is_audit_; }
   std::span<const UpcomingMicroBatch> upcoming() const { return upcoming_; }
 
  private:
   // A contribution to an exact step, on its way into the sum. An attempt may be repeated.
   struct Offer {
-    uint32_t index = 0;
+    steps::MicroBatches of;
     const Contribution& what;
     std::vector<steps::RowGradient> rows;
     std::shared_ptr<MicroBatchSummary> summary;  // if it is on a device
@@ -61,7 +62,7 @@ class MicroBatchLoop {
   TablePushes& pushes_;
   Boundaries& boundaries_;
   MeteredWorker& meter_;
-  std::optional<uint32_t> computing_;             // it awaits its contribute()
+  std::optional<steps::MicroBatches> computing_;  // it awaits its contribute()
   std::shared_ptr<MicroBatchSummary> on_device_;  // of the last one, if it may be unfinished
   bool is_audit_ = false;
   Instant began_;  // the current one

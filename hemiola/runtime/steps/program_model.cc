@@ -194,9 +194,10 @@ void ProgramModel::load(bool continues_loop) {
   if (!note.is_in_step || !continues_loop) fetched_.reset();
 }
 
-void ProgramModel::begin_step(uint32_t micro_batches) {
+void ProgramModel::begin_step(uint32_t micro_batches, uint32_t most_at_once) {
   load(false);
   micro_batches_ = micro_batches;
+  most_at_once_ = most_at_once > 1 && !promises_equal_bits() ? most_at_once : 1;
 }
 
 void ProgramModel::end_step(const steps::CommittedStep& step) {

@@ -36,7 +36,8 @@ class ProgramModel {
 
   uint64_t steps_done() const { return steps_done_; }
   uint32_t micro_batches() const { return micro_batches_; }  // of the open step; 0 outside of one
-  void begin_step(uint32_t micro_batches);
+  uint32_t most_at_once() const { return most_at_once_; }
+  void begin_step(uint32_t micro_batches, uint32_t most_at_once);
   void end_step(const steps::CommittedStep& step);
   void skip_to(uint64_t steps) { steps_done_ = steps; }
   const steps::StepOutcome& last_step() const { return outcome_; }
@@ -96,7 +97,7 @@ class ProgramModel {
   steps::NodeSteps* node_ = nullptr;
   uint64_t steps_done_ = 0;
   steps::Exponent first_exponent_ = steps::kAllZero;  // of the run's first gradient that has one
-  uint32_t micro_batches_ = 0;
+  uint32_t micro_batches_ = 0, most_at_once_ = 1;
   steps::StepOutcome outcome_;
   float* copy_of_result_ = nullptr;
   steps::StepStart start_;  // of step `steps_done_`

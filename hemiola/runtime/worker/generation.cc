@@ -126,6 +126,7 @@ void WorkerGeneration::fail(const std::exception& error) {
   call.code = code_of(error);
   const bool is_newcomer = node.joined_running_job && place().self != NodeId{0};
   call.node_only = dynamic_cast<const Error*>(&error) == nullptr || is_exclusion(call.code) ||
+                   call.code == ErrorCode::too_many_at_once ||
                    (call.code == ErrorCode::invalid_input && is_newcomer);
   port.call(call);
   throw JobEnded(call.text);

@@ -75,9 +75,10 @@ WorkerSample MeteredWorker::sample(bool is_writer) const {
   return {sampled_->progress, state(), sampled_->activity == record::Activity::evaluating};
 }
 
-void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
+void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step, uint32_t most_at_once) {
   const uint64_t steps_ended = step - std::min(step, std::exchange(last_step_, step));
-  if (meter_ && !overlap_) meter_->begin_micro_batch(steps_ended, in_step, recorder_->now());
+  if (meter_ && !overlap_)
+    meter_->begin_micro_batch(steps_ended, in_step, recorder_->now(), most_at_once);
 }
 
 void MeteredWorker::end_overlap() {

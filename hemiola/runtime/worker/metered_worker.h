@@ -29,7 +29,7 @@ class MeteredWorker {
   // Returns the previous activity.
   record::Activity switch_to(record::Activity activity);
   // `in_step` counts the step's micro-batches on all nodes.
-  void begin_micro_batch(uint64_t step, uint32_t in_step);
+  void begin_micro_batch(uint64_t step, uint32_t in_step, uint32_t most_at_once);
   // The micro-batches in between count as one step, because a device runs behind its program.
   void begin_overlap() { overlap_ = overlap_.value_or(Overlap{}); }
   void end_overlap();

@@ -304,7 +304,8 @@ std::optional<std::vector<RowExchange::Staged>> RowExchange::gradients_that_coun
                         one.sender == authors[one.index];
     if (counts || sabotage_ == Sabotage::sums_stale_gradients) counted.push_back(one);
   }
-  const bool is_complete = counted.size() >= authors.size() || !gets_gradients_[self_.value];
+  const size_t expected = authors.size() - std::ranges::count(authors, RowAuthors::kInEarlierOne);
+  const bool is_complete = counted.size() >= expected || !gets_gradients_[self_.value];
   if (!is_complete && sabotage_ != Sabotage::reports_before_gradients) return std::nullopt;
   if (sabotage_ != Sabotage::sums_in_order_of_arrival)
     std::ranges::stable_sort(counted, {}, &Staged::index);

@@ -39,6 +39,8 @@ struct RowPlan {
 
 // Kind::row_authors, leader -> all, when the all-reduce begins.
 struct RowAuthors {
+  static constexpr NodeId kInEarlierOne{UINT32_MAX};  // with which it was computed at once
+
   std::vector<NodeId> nodes;  // by micro-batch: the node whose gradients count
   double weight = 0;          // of the whole step
 

@@ -65,6 +65,9 @@ struct LaunchOptions {
   // How many GPUs a node of a user program sees. By default it is one, or all if the machine has
   // no other node.
   uint32_t gpus_per_node = 0;
+  // How many micro-batches a node of a PyTorch program takes at once: one number for all nodes of a
+  // machine, or one for each.
+  std::vector<uint32_t> micro_batches_at_once;
   // Rank 0 is the launcher, and the others run an agent. `listen` overrides the task's address.
   std::optional<SchedulerTask> task;
   uint16_t port = 0;  // at which each machine accepts the links of the others; 0: any
@@ -95,9 +98,9 @@ struct JoinOptions {
   bool asks = true;        // before it runs a command that the launcher shares
 };
 
-// Runs nodes of a launcher's job on this machine, with the `command`, `program`, `port` and
-// `gpus_per_node` of `launching`. Returns the exit code. Throws Error. REQUIRES: this process has
-// no other thread.
+// Runs nodes of a launcher's job on this machine, with what `launching` says about the command
+// and about a machine. Returns the exit code. Throws Error.
+// REQUIRES: this process has no other thread.
 int join_launcher(const JoinOptions& options, const LaunchOptions& launching);
 
 // ---- Watching and resizing a running job

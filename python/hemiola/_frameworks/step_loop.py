@@ -22,12 +22,12 @@ from ..torch._data.samplers import seed_sampler
 from ..torch._data.stream import Batching, Stream, StreamPass, is_stream
 from ..torch._devices.choice import devices_of
 from ..torch._devices.transfers import is_asynchronous
-from ..torch._exact_loader import MAX_STEPS, ExactStep, warn_of_idle_nodes
+from ..torch._exact_loader import MAX_STEPS, ExactStep, Upcoming, warn_of_idle_nodes
 from ..torch._exact_run import ExactRun
-from ..torch._loader import load_examples, note_examples
+from ..torch._loader import load_at_once, note_examples
 from ..torch._prefetch import Prefetcher
 from ..torch._refusals import check_dataset
-from ..torch._seeds import derive_key, seed_generators
+from ..torch._seeds import derive_key
 from .collectives import Collectives
 
 
@@ -67,7 +67,7 @@ def _describe_batches(loader: Any) -> str:
 def _batching_of_stream(loader: Any, batches_per_epoch: float, accumulation: int) -> Batching:
     """Without a batch_size, each item of the stream is a micro-batch."""
     size = loader.batch_size or 1
-    collate = loader.collate_fn if loader.batch_size else lambda items: loader.collate_fn(items[0])
+    collate = loader.collate_fn if loader.batch_size else lambda items: loader.collate_fn(*items)
     return Batching(size * accumulation, size, collate, size if loader.drop_last else 1,
                     size * batches_per_epoch)
 
@@ -81,10 +81,10 @@ class Batches:
         seed_sampler(loader, key, epoch)
         self.indices = list(loader.batch_sampler)
 
-    def load(self, number: int) -> Any:
-        """Returns a batch, and leaves the random generators in a state that depends only on it."""
-        seed_generators(derive_key(self.key, "load", number))
-        return load_examples(self._loader.dataset, self.indices[number], self._loader.collate_fn)
+    def load(self, *numbers: int) -> Any:
+        """Returns them as one batch. The random generators' state then depends only on them."""
+        parts = {derive_key(self.key, "load", number): self.indices[number] for number in numbers}
+        return load_at_once(self._loader.dataset, parts, self._loader.collate_fn)
 
 
 class _Epoch:
@@ -102,43 +102,44 @@ class _Epoch:
         return range(self._count)[step * self._accumulation:(step + 1) * self._accumulation]
 
     def batch(self, step: int) -> list[Any]:
-        return [index for number in self.numbers(step) for index in self._batches.indices[number]]
+        return self.micro_batch(step, 0, self._accumulation)
 
     def is_last(self, step: int) -> bool:
         return not self.numbers(step + 1)
 
-    def micro_batch(self, step: int, index: int) -> list[Any]:
-        return self._batches.indices[self.numbers(step)[index]]
+    def micro_batch(self, step: int, index: int, count: int = 1) -> list[Any]:
+        return [example for number in self.numbers(step)[index:index + count]
+                for example in self._batches.indices[number]]
 
     def micro_batch_count(self, step: int) -> int:
         return len(self.numbers(step))
 
-    def load(self, step: int, index: int) -> Any:
-        return self._batches.load(self.numbers(step)[index])
+    def load(self, step: int, index: int, count: int = 1) -> Any:
+        return self._batches.load(*self.numbers(step)[index:index + count])
 
-    def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
-        number = self.numbers(step)[index]
-        note_examples(self._batches.indices[number])
+    def get(self, step: int, index: int, count: int, upcoming: Upcoming) -> Any:
+        note_examples(self.micro_batch(step, index, count))
         if not self._num_workers:
-            return self._batches.load(number)
-        self._prefetcher = self._prefetcher or Prefetcher(self._batches.load, self._num_workers)
-        predicted = [self.numbers(step + ahead)[later] for ahead, later in upcoming()
-                     if later < self.micro_batch_count(step + ahead)]
-        return self._prefetcher.get(number, predicted)
+            return self.load(step, index, count)
+        self._prefetcher = self._prefetcher or Prefetcher(self.load, self._num_workers)
+        return self._prefetcher.get((step, index, count), [
+            (step + ahead, *later) for ahead, *later in upcoming()
+            if self.micro_batch(step + ahead, *later)])
 
     def close(self) -> None:
         if self._prefetcher:
             self._prefetcher.close()
 
 
-def warm_up(run: Run, compute: Callable[[Any], object], loader: Any, seed: int) -> None:
+def warm_up(run: Run, compute: Callable[[Any], object], loader: Any, accumulation: int,
+            seed: int) -> None:
     """Run.warm_up() with a framework's DataLoader. It must precede all collective operations."""
     def first_pass() -> _Epoch | StreamPass:
         if _has_stream(loader):
-            return Stream(loader.dataset, _batching_of_stream(loader, math.inf, 1),
+            return Stream(loader.dataset, _batching_of_stream(loader, math.inf, accumulation),
                           derive_key(seed), run._random_state, 0).first_pass_of_copy()
         batches = Batches(loader, derive_key(seed, "epoch", 0))
-        return _Epoch(batches, math.inf, 1, loader.num_workers)
+        return _Epoch(batches, math.inf, accumulation, loader.num_workers)
 
     if isinstance(run, ExactRun):
         run._warm_up(compute, first_pass)
@@ -252,7 +253,8 @@ class StepLoop:
             self._stream.compare_if_due(self._run, epoch, index,
                                         ends_loop=self._taken_index == self._max_steps - 1)
         self._run._random_state.move_to(derive_key(data.key, "step", index))
-        return ExactStep(self._run._stepper, self._run._random_state, data, index)
+        return ExactStep(self._run._stepper, self._run._random_state, data, index,
+                         weighs_equally=True)
 
     def put_back(self) -> None:
         """Undoes take() for a step that the framework has skipped, so that it is not counted."""

@@ -114,6 +114,8 @@ class Engine:
         self._folder = ""
         self._ending: BaseException | None = None
         self.before_next_collective: Callable[[], None] | None = None
+        # If it returns a text for the script's exception, the node comes back with a lower size.
+        self.take_fewer: Callable[[BaseException], str | None] = lambda error: None
         self._postponed_errors: list[Exception] = []
         # For the loops that are open, and for those that have just been left early: the exception
         # that was already being handled when the loop began, by the number of the loop.
@@ -256,6 +258,8 @@ class Engine:
             return
         self._worker = None
         try:
+            if error is not None and (text := self.take_fewer(error)):
+                worker.fail_job(text, "too_many_at_once")  # it may save the model, so it goes first
             self._history, self._folder = worker.history(), worker.folder()
             self._release()
         finally:

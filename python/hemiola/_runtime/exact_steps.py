@@ -41,8 +41,12 @@ class ExactSteps:
     def steps(self, count: int, data: str = "") -> Generator[int]:
         return self._engine.loop("steps", count, data)
 
-    def micro_batches(self, count: int) -> Generator[int]:
-        return self._engine.loop("micro_batches", count)
+    def micro_batches(self, count: int, most_at_once: int = 1) -> Generator[int]:
+        return self._engine.loop("micro_batches", count, most_at_once)
+
+    @property
+    def at_once(self) -> int:
+        return self._engine.call("at_once")
 
     def contribute(self, tensors: Iterable[Any], examples: int, weight: float = -1,
                    values: Iterable[float] = (), device: DeviceLink | None = None) -> bool:
@@ -85,8 +89,8 @@ class ExactSteps:
         """The last step's examples, its weight, and the weighted means of its values."""
         return self._engine.call("step_totals")
 
-    def upcoming(self) -> list[tuple[int, int]]:
-        """The micro-batches that this worker will probably get next, as (steps ahead, index)."""
+    def upcoming(self) -> list[tuple[int, int, int]]:
+        """What this worker will probably get next, as (steps ahead, index, count)."""
         return self._engine.call("upcoming")
 
     def add_metrics(self, metrics: Mapping[str, float]) -> None:

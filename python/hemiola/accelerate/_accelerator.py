@@ -246,7 +246,7 @@ class Accelerator(SingleWriter):
             with patch_attributes(self, backward=super().backward):
                 warm_up(self.run,
                         lambda batch: compute(send_to_device(batch, device) if device else batch),
-                        self._training_data, seed)
+                        self._training_data, self.gradient_accumulation_steps, seed)
         training = Training(self.run, self._optimizers, self._training_data,
                             self.gradient_accumulation_steps, seed)
         training.main_process.before_closing = self._deliver

@@ -76,7 +76,8 @@ class StepIterations:
         self._require_same_learning_rates()
         if self.step.micro_batch is not None:
             differentiate()
-            self.step.weight(1)  # as in Accelerate, a short batch counts as much as a full one
+            # As in Accelerate, a short batch counts as much as a full one.
+            self.step.weight(self.step.at_once)
             self.step.record(loss.detach().mean())
             self._batch = next(self._micro_batches, _NO_MORE)
         if self.step.micro_batch is None:

@@ -50,7 +50,7 @@ def capture(trainer: pl.Trainer) -> Iterator[list[Call]]:
         yield calls
 
 
-def sum_and_weight(call: Call, batch: Any) -> tuple[Any, float]:
+def sum_and_weight(call: Call, batch: Any, at_once: int) -> tuple[Any, float]:
     """Returns what a call in training_step() adds to the sums over the micro-batches."""
     description, value, batch_size = call
     name, reduction = description["name"], description["reduce_fx"]
@@ -61,7 +61,7 @@ def sum_and_weight(call: Call, batch: Any) -> tuple[Any, float]:
     if reduction not in ("mean", "sum"):
         raise Error(f"training_step() logs '{name}' with reduce_fx={reduction}, but the nodes can "
                     "only add up their values; use 'mean' or 'sum'")
-    weight: float = 1
+    weight: float = at_once if reduction == "mean" else 1
     if reduction == "mean" and description["on_epoch"]:
         weight = extract_batch_size(batch) if batch_size is None else float(batch_size)
     return float_or_double(value) * weight, weight

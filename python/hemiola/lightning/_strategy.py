@@ -212,7 +212,7 @@ class Strategy(SingleDeviceStrategy):
         self.run._keep("trainer", StateAtEachStep(self._progress, self._restore_progress))
         with tolerating_errors():
             warm_up(self.run, self._compute_for_warm_up, trainer.train_dataloader.loader,
-                    self.run._seed)
+                    trainer.accumulate_grad_batches, self.run._seed)
         self._collectives = Collectives(
             self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))
         _loggers.share_between_nodes(trainer, self._collectives)
@@ -314,14 +314,15 @@ class Strategy(SingleDeviceStrategy):
         index = [step.index * accumulation + step.micro_batch] if takes_index else []
         # Lightning divides by the accumulation count even in an epoch's shorter last step.
         batch, loss, logged = self._forward_and_backward(batch, index, len(step) / accumulation)
-        step.weight(1)
+        step.weight(step.at_once)
+        terms = [(call[0], *sum_and_weight(call, batch, step.at_once)) for call in logged]
         if self._loop.is_local:
-            self._tally.add_micro_batch(batch, logged)
-            values = []
+            self._tally.add_micro_batch(terms)
+            sums = []
         else:
-            values = self._values.of_micro_batch(
-                step.micro_batch, [(call[0], *sum_and_weight(call, batch)) for call in logged])
-        step.record(0 if loss is None else loss, loss is not None, *values)
+            sums = self._values.of_micro_batch(step.micro_batch, terms)
+        means = sums if step.at_once == 1 else [one / step.at_once for one in sums]
+        step.record(0 if loss is None else loss, loss is not None, *means)
 
     def _forward_and_backward(self, batch: Any, index: list[int],
                               factor: float) -> tuple[Any, torch.Tensor | None, list[Call]]:

@@ -13,7 +13,7 @@ import numpy as np
 
 from .._frameworks.collectives import Collectives
 from .._frameworks.named_sums import Term, downloaded, sum_tallies
-from ._logged_values import Call, Description, log_sum, sum_and_weight
+from ._logged_values import Description, log_sum
 from ._package import ModelCheckpoint, Timer, pl
 
 _EARLIER_STEPS, _LAST_STEP = 0, 1
@@ -56,9 +56,8 @@ class Tally:
             sums[_EARLIER_STEPS] += sums[_LAST_STEP]
             sums[_LAST_STEP] = 0
 
-    def add_micro_batch(self, batch: Any, calls: list[Call]) -> None:
-        for call in calls:
-            self._terms.append((_key(call[0]), *sum_and_weight(call, batch)))
+    def add_micro_batch(self, terms: list[Term]) -> None:
+        self._terms += [(_key(description), total, weight) for description, total, weight in terms]
 
     def end_step(self) -> None:
         for key, *sums in downloaded(self._terms):

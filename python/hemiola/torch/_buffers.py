@@ -38,6 +38,14 @@ _form_of = operator.attrgetter("shape", "dtype", "device")
 _flatten = torch._C._nn.flatten_dense_tensors  # of a single contiguous tensor, it is a view
 
 
+class Place(NamedTuple):
+    """Of what has been computed: `at_once` micro-batches from `first` on, of a step's `total`."""
+
+    first: int
+    at_once: int
+    total: int
+
+
 class _Buffer(NamedTuple):
     name: str
     module: Any
@@ -105,7 +113,7 @@ class _Group:
     def restore(self) -> None:
         self._restore(self._may_have_changed())
 
-    def take(self, micro_batch: int, micro_batches: int) -> dict[int, torch.Tensor]:
+    def take(self, place: Place) -> dict[int, torch.Tensor]:
         """Returns the scaled changes by the numbers of their buffers."""
         if not (changed := self._may_have_changed()):
             return {}
@@ -119,7 +127,7 @@ class _Group:
                 # A mask keeps its infinities. A value that becomes finite is left with a change
                 # that is not, which all nodes thus find in the result.
                 change.masked_fill_(~(now.abs().fmin(before.abs()) < math.inf), 0)
-        self._scale(change, micro_batch, micro_batches)
+        self._scale(change, place)
         self._restore(changed)
         return {self.numbers[at]: views[at] for at in changed}
 
@@ -145,8 +153,8 @@ class _Group:
         _add(flat, upload(torch.cat(list(totals.values())), self.device))
         self._copy(tensors, views)
 
-    def _scale(self, change: torch.Tensor, micro_batch: int, micro_batches: int) -> None:
-        change.mul_(1 / micro_batches)
+    def _scale(self, change: torch.Tensor, place: Place) -> None:
+        change.mul_(place.at_once / place.total)
 
     @functools.cached_property
     @torch.inference_mode(False)
@@ -192,7 +200,7 @@ class _Group:
 
 
 class _Counters(_Group):
-    def _scale(self, change: torch.Tensor, micro_batch: int, micro_batches: int) -> None:
+    def _scale(self, change: torch.Tensor, place: Place) -> None:
         pass
 
 
@@ -210,17 +218,17 @@ class _Statistics(_Group):
         self._layer_of_value = upload(torch.tensor(positions, device="cpu").repeat_interleave(
             torch.tensor(self._sizes, device="cpu")), self.device)
 
-    def _scale(self, change: torch.Tensor, micro_batch: int, micro_batches: int) -> None:
+    def _scale(self, change: torch.Tensor, place: Place) -> None:
         counts = _flatten([self._counts_before[layer] for layer in self._layers]
                           + [layer._buffers["num_batches_tracked"] for layer in self._layers])
         least_calls = [self._instance_norm_calls.get(layer) or 1 for layer in self._layers]
         # Without a momentum, a layer keeps the plain mean of all calls.
         decays = [math.nan if layer.momentum is None else 1 - layer.momentum
                   for layer in self._layers]
-        later = micro_batches - 1 - micro_batch
+        later = place.total - 1 - place.first
 
         def factor(earlier: Any, calls: Any, decay: Any, where: Callable[..., Any]) -> Any:
-            return where(decay != decay, (earlier + calls) / (earlier + calls * micro_batches),
+            return where(decay != decay, (earlier + calls) / (earlier + calls * place.total),
                          decay ** (calls * later))
 
         if is_asynchronous(counts.device):  # then it also has float64
@@ -315,7 +323,7 @@ class Buffers:
             for group in self._groups:
                 group.restore()
 
-    def take(self, micro_batch: int, micro_batches: int) -> list[torch.Tensor | None]:
+    def take(self, place: Place) -> list[torch.Tensor | None]:
         """Returns a micro-batch's scaled changes, and restores the buffers, without a wait.
 
         The changes are vectors of float32, which the next call overwrites. An unchanged buffer has
@@ -327,7 +335,7 @@ class Buffers:
         changes: dict[int, torch.Tensor] = {}
         with torch.inference_mode():
             for group in self._groups:
-                changes |= group.take(micro_batch, micro_batches)
+                changes |= group.take(place)
         self._forget_calls()
         return list(map(changes.get, range(len(self._summed))))
 

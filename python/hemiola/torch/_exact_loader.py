@@ -3,12 +3,14 @@
 import warnings
 from collections.abc import Callable, Generator, Iterator, Sized
 from contextlib import closing
+from functools import partial
 from typing import Any, Protocol
 
 import torch
 
 from .._core import Error
 from .._runtime.epochs import noticing_break
+from ._buffers import Place
 from ._data.stream import Batching, Stream, StreamPass, is_stream
 from ._loader import Loader, LoaderOptions, Pass, Step
 from ._refusals import check_at_least
@@ -17,6 +19,8 @@ from ._seeds import SharedRandomState, derive_key, seed_generators
 from ._stepper import Stepper
 
 MAX_STEPS = 2**32 - 1  # in one loop of the engine, where it stands for an unknown number
+
+Upcoming = Callable[[], list[tuple[int, int, int]]]  # ExactSteps.upcoming()
 
 
 class PassData(Protocol):
@@ -28,13 +32,16 @@ class PassData(Protocol):
 
     def is_last(self, step: int) -> bool: ...
 
-    def micro_batch(self, step: int, index: int) -> Sized: ...
+    def micro_batch(self, step: int, index: int, count: int = 1) -> Sized: ...
 
     def micro_batch_count(self, step: int) -> int:
         """It is 0 after the end of the pass."""
 
-    def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
-        """Returns a micro-batch. `upcoming` predicts the next ones, as (steps ahead, index)."""
+    def load(self, step: int, index: int, count: int = 1) -> Any:
+        """Returns `count` micro-batches as one batch."""
+
+    def get(self, step: int, index: int, count: int, upcoming: Upcoming) -> Any:
+        """Like load(), but it may prefetch."""
 
     def close(self) -> None: ...
 
@@ -194,38 +201,57 @@ class _ExactPass(Pass):
     def is_last(self, step: int) -> bool:
         return step + 1 >= self.batch_count
 
-    def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
-        return self.load(step, index, lambda: [(step + ahead, later) for ahead, later in upcoming()
-                                               if self.micro_batch(step + ahead, later)])
+    def get(self, step: int, index: int, count: int, upcoming: Upcoming) -> Any:
+        return self.fetch((step, index, count), lambda: [
+            (step + ahead, *later) for ahead, *later in upcoming()
+            if self.micro_batch(step + ahead, *later)])
 
 
 class ExactStep(Step):
     """A step that sums the gradients of all nodes after its micro-batches, unless it is local."""
 
     def __init__(self, stepper: Stepper, random_state: SharedRandomState, data: PassData,
-                 index: int) -> None:
+                 index: int, weighs_equally: bool = False) -> None:
+        """`weighs_equally` says that a short micro-batch may count as much as a full one."""
         super().__init__(index, stepper.engine.steps_done, len(data.batch(index)))
         self._stepper = stepper
         self._random_state = random_state
         self._data = data
+        self._weighs_equally = weighs_equally
         self._in_pass = index  # `index` differs from it in a loop that is not one pass
 
     def __len__(self) -> int:
         return self._data.micro_batch_count(self._in_pass)
 
+    def _most_at_once(self) -> int:
+        at_once, data, step = self._stepper.at_once, self._data, self._in_pass
+        at_once.begin_step()
+        if at_once.most == 1 or len(self) == 1:
+            return at_once.most
+        if self._weighs_equally and len({len(data.micro_batch(step, index))
+                                         for index in range(len(self))}) > 1:
+            if not data.is_last(step):
+                at_once.give_up("the batches have unequal sizes", "give them a fixed batch_size")
+            return 1
+        at_once.check_collation(partial(data.load, step))
+        return at_once.most
+
     def _micro_batches(self) -> Iterator[Any]:
-        stepper, data, count = self._stepper, self._data, len(self)
+        stepper, data, count, most = self._stepper, self._data, len(self), self._most_at_once()
         stepper.begin_micro_batches()
-        with closing(stepper.engine.micro_batches(count)) as indices:
+        with closing(stepper.engine.micro_batches(count, most)) as indices:
             for index in indices:
-                batch = data.get(self._in_pass, index, stepper.engine.upcoming)
-                examples = len(data.micro_batch(self._in_pass, index))
+                self.at_once = at_once = stepper.engine.at_once if most > 1 else 1
+                stepper.at_once.note_computing(at_once)
+                batch = data.get(self._in_pass, index, at_once, stepper.engine.upcoming)
+                examples = len(data.micro_batch(self._in_pass, index, at_once))
                 self.micro_batch, self._weight, self._values = index, examples, []
                 seed_generators(derive_key(data.key, "compute", self._in_pass, index))
                 stepper.begin_micro_batch(batch)
                 yield batch
                 self.micro_batch = None
-                stepper.contribute(index, count, examples, self._weight, self._values)
+                stepper.contribute(Place(index, at_once, count), examples, self._weight,
+                                   self._values)
         self._totals = stepper.commit()
         if self.index == 0 and stepper.seems_to_evaluate() and self.total_weight > 0:
             raise Error("this pass over run.loader() is in eval mode and has no gradients, but a "

@@ -9,7 +9,7 @@ import dis
 import itertools
 import math
 import sys
-from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
+from collections.abc import Callable, Generator, Hashable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, NoReturn, SupportsFloat
 
 import numpy as np
@@ -46,6 +46,20 @@ def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | No
     fetcher = torch.utils.data._utils.fetch._MapDatasetFetcher
     return fetcher(dataset, True, collate_fn or torch.utils.data.default_collate,
                    False).fetch(list(indices))
+
+
+def load_at_once(dataset: Any, parts: Mapping[bytes, Sequence[int]],
+                 collate_fn: Collate | None) -> Any:
+    """Makes one batch of micro-batches, whose examples are augmented under their own seeds."""
+    def load(key: bytes, indices: Sequence[int], collate: Collate | None) -> Any:
+        seed_generators(key)
+        return load_examples(dataset, indices, collate)
+
+    if len(parts) > 1 and type(dataset) is not torch.utils.data.TensorDataset:
+        loaded = [load(*part, lambda examples: examples) for part in parts.items()]
+        if all(isinstance(one, list) for one in loaded):  # __getitems__() may return a whole batch
+            return (collate_fn or torch.utils.data.default_collate)(list(itertools.chain(*loaded)))
+    return load(next(iter(parts)), list(itertools.chain(*parts.values())), collate_fn)
 
 
 class LoaderOptions(NamedTuple):
@@ -162,37 +176,36 @@ class Pass(abc.ABC):
     def examples_of(self, step: Any) -> range:
         """The positions of a step's examples in this pass."""
 
-    def micro_batch(self, step: Hashable, index: int) -> range:
-        """The positions of a micro-batch's examples in this pass."""
+    def micro_batch(self, step: Hashable, index: int, count: int = 1) -> range:
+        """The positions in this pass of the examples of `count` micro-batches."""
         size = self._loader.micro_batch_size
-        return self.examples_of(step)[index * size:(index + 1) * size]
+        return self.examples_of(step)[index * size:(index + count) * size]
 
     def micro_batch_count(self, step: Hashable) -> int:
         return math.ceil(len(self.examples_of(step)) / self._loader.micro_batch_size)
 
-    def load(self, step: Hashable, index: int,
-             upcoming: Callable[[], Sequence[tuple[Hashable, int]]]) -> Any:
-        """Returns a micro-batch. `upcoming` predicts the next ones, as (step, index)."""
-        note_examples(self._indices(step, index))
+    def fetch(self, what: tuple[Any, ...], upcoming: Callable[[], Sequence[Hashable]]) -> Any:
+        """Returns load(*what). `upcoming` predicts the arguments of the next calls."""
+        note_examples(self._indices(*what))
         if not self._loader.num_workers:
-            return self._load((step, index))
+            return self.load(*what)
         # Started anew in each pass, so that the processes see changes to the data set.
-        self._prefetcher = self._prefetcher or Prefetcher(self._load, self._loader.num_workers)
-        return self._prefetcher.get((step, index), upcoming())
+        self._prefetcher = self._prefetcher or Prefetcher(self.load, self._loader.num_workers)
+        return self._prefetcher.get(what, upcoming())
+
+    def load(self, step: Any, index: int, count: int = 1) -> Any:
+        parts = {derive_key(self.key, "load", step, one): self._indices(step, one)
+                 for one in range(index, index + count)}
+        return load_at_once(self._loader.dataset, parts, self._loader.collate_fn)
 
     def close(self) -> None:
         if self._prefetcher:
             self._prefetcher.close()
 
-    def _indices(self, step: Hashable, index: int) -> Sequence[int]:
-        positions = self.micro_batch(step, index)
+    def _indices(self, step: Hashable, index: int, count: int = 1) -> Sequence[int]:
+        positions = self.micro_batch(step, index, count)
         indices = self._order[positions.start:positions.stop]
         return indices.tolist() if isinstance(indices, np.ndarray) else indices
-
-    def _load(self, step_and_index: tuple[Any, int]) -> Any:
-        indices = self._indices(*step_and_index)
-        seed_generators(derive_key(self.key, "load", *step_and_index))
-        return load_examples(self._loader.dataset, indices, self._loader.collate_fn)
 
 
 class Totals(NamedTuple):
@@ -250,6 +263,8 @@ class Step(abc.ABC):
         number: The number of the step in the whole job, from 0.
         examples: The size of the whole batch.
         micro_batch: Inside the loop, the number of the current micro-batch in the whole batch.
+        at_once: Inside the loop, how many micro-batches from that one on the current batch has.
+            It is 1 without `--micro-batches-at-once`.
     """
 
     def __init__(self, index: int, number: int, examples: int) -> None:
@@ -257,6 +272,7 @@ class Step(abc.ABC):
         self.number = number
         self.examples = examples
         self.micro_batch: int | None = None
+        self.at_once = 1
         self._totals: Callable[[], Totals] = Totals
         self._has_begun = False
         self._has_ended = False

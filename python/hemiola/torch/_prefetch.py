@@ -22,9 +22,9 @@ _PR_SET_PDEATHSIG = 1
 
 
 class Prefetcher:
-    """Calls `load(key)` in forked processes."""
+    """Calls `load(*key)` in forked processes."""
 
-    def __init__(self, load: Callable[[Any], Any], processes: int) -> None:
+    def __init__(self, load: Callable[..., Any], processes: int) -> None:
         self._load = load
         self._processes: dict[Connection, multiprocessing.process.BaseProcess] = {}
         self._loading: dict[Connection, Hashable] = {}
@@ -96,14 +96,14 @@ class Prefetcher:
         return failure
 
 
-def _serve(load: Callable[[Any], Any], connection: Connection, parent: int) -> None:
+def _serve(load: Callable[..., Any], connection: Connection, parent: int) -> None:
     _detach_from_node(connection, parent)
     torch.set_num_threads(1)
     with suppress(EOFError, ConnectionError):
         while True:
             key = connection.recv()
             try:
-                connection.send((load(key), None))
+                connection.send((load(*key), None))
             except Exception:
                 connection.send((None, traceback.format_exc()))
 

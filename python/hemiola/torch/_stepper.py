@@ -14,6 +14,8 @@ from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from .._runtime.exact_steps import ExactSteps
+from ._at_once import AtOnce
+from ._buffers import Place
 from ._data.sample import hash_of_batch
 from ._devices.summaries import Number, checked_weight
 from ._embeddings.exact_rows import ExactRows
@@ -47,6 +49,7 @@ class Stepper:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
         # Nodes that have augmented a micro-batch differently need not get the same gradient.
         self.audited_input: int | None = None
+        self.at_once = AtOnce(state.model)
         self.rows = rows  # if the model has embeddings
         self.leaks = LeakDetector(state.parameters.trainable, state.optimizers)
         self._state = state
@@ -108,14 +111,14 @@ class Stepper:
         if self._watched is not None:
             self._watched_version = self._watched._version
 
-    def contribute(self, micro_batch: int, micro_batches: int, examples: int, weight: Number,
+    def contribute(self, place: Place, examples: int, weight: Number,
                    values: Sequence[Number]) -> None:
         with self._own_time.measuring("adding"):
-            contribute = self._prepare(micro_batch, micro_batches, examples, weight, values)
+            contribute = self._prepare(place, examples, weight, values)
         contribute()
         self.audited_input = None
 
-    def _prepare(self, micro_batch: int, micro_batches: int, examples: int, weight: Number,
+    def _prepare(self, place: Place, examples: int, weight: Number,
                  values: Sequence[Number]) -> Callable[[], object]:
         if self.rows or self._gradients.may_be_sparse:
             weight = checked_weight(float(weight))  # these need it on the host
@@ -136,7 +139,7 @@ class Stepper:
             self._local_totals.add(weight, values)
             return self._sums.prepare_local(examples, weight, values)
         self._state.constant_buffers.require_unchanged()
-        changes = self._state.buffers.take(micro_batch, micro_batches)
+        changes = self._state.buffers.take(place)
         gradients = self._gradients.take()
         self._rounding.observe(gradients)
         return self._sums.prepare(gradients + changes, examples, weight, values)

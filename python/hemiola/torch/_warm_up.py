@@ -13,18 +13,29 @@ from typing import Any
 import torch
 
 from .._core import Error
+from ._at_once import AtOnce, is_lack_of_memory
 from ._data.stream import NotCopyable
 from ._exact_loader import PassData
 from ._gradients import Gradients
 from ._state import TrainingState
 from ._sums import make_room
 
-MICRO_BATCHES = 3  # torch.compile() compiles again for the second shape that it sees
 
-
-def warm_up(state: TrainingState, gradients: Gradients, compute: Callable[[Any], object],
-            first_pass: Callable[[], PassData]) -> None:
+def warm_up(state: TrainingState, gradients: Gradients, at_once: AtOnce,
+            compute: Callable[[Any], object], first_pass: Callable[[], PassData]) -> None:
     """The caller restores the random generators."""
+    most = at_once.most if at_once.training_norm() is None else 1
+    try:
+        return _warm_up(state, gradients, most, compute, first_pass)
+    except Exception as error:
+        if most == 1 or not (text := at_once.take_fewer(error)):
+            raise
+    warnings.warn(text, stacklevel=1)
+    _warm_up(state, gradients, 1, compute, first_pass)
+
+
+def _warm_up(state: TrainingState, gradients: Gradients, most_at_once: int,
+             compute: Callable[[Any], object], first_pass: Callable[[], PassData]) -> None:
     try:
         data = first_pass()
     except NotCopyable as error:
@@ -35,7 +46,7 @@ def warm_up(state: TrainingState, gradients: Gradients, compute: Callable[[Any],
     state.buffers.remember()
     try:
         with closing(data):
-            for batch in itertools.islice(_micro_batches(data), MICRO_BATCHES):
+            for batch in _micro_batches(data, most_at_once):
                 compute(batch)
                 gradients.clear()
     finally:
@@ -52,17 +63,17 @@ def tolerating_errors() -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        is_lack_of_memory = isinstance(error, MemoryError | torch.OutOfMemoryError) or any(
-            words in str(error) for words in ("out of memory", "can't allocate memory"))
-        if is_lack_of_memory:
+        if is_lack_of_memory(error):
             raise
         _warn_of_cold_start(error)
 
 
-def _micro_batches(data: PassData) -> Iterator[Any]:
-    for step in itertools.takewhile(data.micro_batch_count, itertools.count()):
-        for index in range(data.micro_batch_count(step)):
-            yield data.get(step, index, list)
+def _micro_batches(data: PassData, most_at_once: int) -> Iterator[Any]:
+    """Yields three, as torch.compile() compiles again for a second shape. Audits take only one."""
+    steps = itertools.takewhile(data.micro_batch_count, itertools.count())
+    places = ((step, index) for step in steps for index in range(data.micro_batch_count(step)))
+    for count, (step, index) in zip((most_at_once, 1, max(most_at_once - 1, 1)), places):
+        yield data.get(step, index, min(count, data.micro_batch_count(step) - index), list)
 
 
 def _refuse_update(*_: object) -> None:

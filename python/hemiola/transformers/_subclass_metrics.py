@@ -23,7 +23,7 @@ class _Attributes:
 
     names: Sequence[Any] = ()  # those that are known in advance
 
-    def take(self, trainer: Any) -> list[Term]:
+    def take(self, trainer: Any, at_once: int = 1) -> list[Term]:
         return []
 
     def put(self, trainer: Any, terms: Iterable[Term]) -> None:
@@ -36,8 +36,8 @@ class _Trl(_Attributes):
     _TOKENS = ("train", "_total_train_tokens")
     names = (_TOKENS,)
 
-    def take(self, trainer: Any) -> list[Term]:
-        terms = [((mode, name), float(sum(values)), float(len(values)))
+    def take(self, trainer: Any, at_once: int = 1) -> list[Term]:
+        terms = [((mode, name), at_once * float(sum(values)), at_once * float(len(values)))
                  for mode, lists in trainer._metrics.items() for name, values in lists.items()
                  if values]
         for lists in trainer._metrics.values():
@@ -56,10 +56,10 @@ class _Trl(_Attributes):
 class _SentenceTransformers(_Attributes):
     """The sums of a loss's components, and the number of their terms."""
 
-    def take(self, trainer: Any) -> list[Term]:
+    def take(self, trainer: Any, at_once: int = 1) -> list[Term]:
         components = trainer.accum_loss_components
         trainer.accum_loss_components = {mode: {} for mode in components}
-        return [((mode, name), float_or_double(total), 1.0)
+        return [((mode, name), at_once * float_or_double(total), 1.0)
                 for mode, totals in components.items() for name, total in totals.items()]
 
     def put(self, trainer: Any, terms: Iterable[Term]) -> None:
@@ -95,13 +95,14 @@ class SubclassMetrics:
         result, terms = self.capture_on_device(compute)
         return result, downloaded(terms)
 
-    def capture_on_device(self, compute: Callable[[], Any]) -> tuple[Any, list[Term]]:
-        """Like capture(), without a wait."""
+    def capture_on_device(self, compute: Callable[[], Any],
+                          at_once: int = 1) -> tuple[Any, list[Term]]:
+        """Like capture(), without a wait. The means count for `at_once` micro-batches."""
         earlier = self._attributes.take(self._trainer)  # from code that every node runs
         try:
             result = compute()
         finally:  # the training goes on after a failed warm-up
-            terms = self._attributes.take(self._trainer)
+            terms = self._attributes.take(self._trainer, at_once)
             self._attributes.put(self._trainer, downloaded(earlier))
         return result, terms
 

@@ -183,7 +183,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         # A schedule-free optimizer would change the parameters in train().
         with (tolerating_errors(), patch_attributes(self, current_gradient_accumulation_steps=1),
               patch_attributes(self.optimizer, train=lambda: None)):
-            warm_up(self.run, partial(self._compute_for_warm_up, prepared[0]), loader, seed)
+            warm_up(self.run, partial(self._compute_for_warm_up, prepared[0]), loader,
+                    self.args.gradient_accumulation_steps, seed)
         return prepared
 
     def _compute_for_warm_up(self, model: torch.nn.Module, inputs: Any) -> None:
@@ -279,7 +280,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         # otherwise the mean over the micro-batches.
         labels = self._get_num_items_in_batch([inputs], _device_of_labels(inputs, self.args.device))
         is_unscaled = getattr(self, "loss_is_scaled_for_ga", None) is False  # since release 5.19
-        weight = 1.0 if labels is None or is_unscaled else float_or_double(labels)
+        weight = float(step.at_once) if labels is None or is_unscaled else float_or_double(labels)
         labels = labels if labels is None else labels.clamp(1)
         if is_asynchronous(self.args.device):  # training_step() would wait for each upload
             inputs, labels = send_to_device(self._loop.pinned([inputs, labels]), self.args.device,
@@ -288,7 +289,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         is_checked = self._micro_batches_computed <= _CHECKED_MICRO_BATCHES
         with check_no_carried_state(self) if is_checked else nullcontext():
             loss, terms = self._subclass_metrics.capture_on_device(
-                lambda: cls.training_step(self, model, inputs, labels))
+                lambda: cls.training_step(self, model, inputs, labels), step.at_once)
         sums = [operations, tokens]
         if self._loop.is_local:
             self._tally.add_micro_batch(float_or_double(loss), weight, operations, tokens)

@@ -196,7 +196,7 @@ def test_constant_buffers_may_be_expanded_or_from_inference_mode():
     model.register_buffer("expanded", torch.ones(3, device=DEVICE).expand(2, 3))
     with torch.inference_mode():
         model.register_buffer("cached", torch.ones(3, device=DEVICE, dtype=torch.float64))
-    changes = hemiola.torch._buffers.Buffers(model).take(0, 1)
+    changes = hemiola.torch._buffers.Buffers(model).take(hemiola.torch._buffers.Place(0, 1, 1))
     assert [change.tolist() for change in changes] == [[0] * 6, [0] * 3]
     assert model.expanded.sum() == 6 and model.cached.sum() == 3
 

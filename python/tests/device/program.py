@@ -16,6 +16,7 @@ from unittest import mock
 import fake_cuda
 import hemiola.torch
 import torch
+from hemiola.torch._buffers import Place
 from hemiola.torch._sums import StepSums
 from jobs import wait_for_join_requests
 from safetensors.torch import load_file
@@ -471,7 +472,7 @@ def costs_of_buffers(*depths):
         results = [None if "mask" in name or name == "0.inner.codes" else torch.ones(size)
                    for name, size, _ in buffers.declarations]
         for _ in range(2):  # the first step also examines the device
-            costs = [costs_of(buffers.remember), costs_of(buffers.take, 0, 2)]
+            costs = [costs_of(buffers.remember), costs_of(buffers.take, Place(0, 1, 2))]
             torch.cuda.synchronize()  # as the end of a step does
             costs.append(costs_of(buffers.apply, results))
         return costs

@@ -135,6 +135,9 @@ struct StepTimes {
   double adding_seconds = 0, copying_seconds = 0, checking_seconds = 0;
   // The largest number of micro-batches that one batch had, counted over all nodes.
   double micro_batches_per_step = 0;
+  // How many the process could take at once. In a sum, it is that of the last one that computed
+  // any.
+  double micro_batches_at_once = 0;
   double blocks = 0;         // how many blocks were trained on
   double stalls = 0;         // the number of steps that have stalled
   double longest_stall = 0;  // in seconds

@@ -142,8 +142,8 @@ def _load(dataset: Any, index: int) -> dict[str, _Field]:
 
 def fingerprints_of_sample(dataset: Any, num_workers: int = 0) -> list[Fingerprint]:
     if num_workers:  # a file that the data set opened here would be shared by all their processes
-        with contextlib.closing(Prefetcher(lambda _: _fingerprints(dataset), 1)) as child:
-            return child.get(0, [])
+        with contextlib.closing(Prefetcher(lambda: _fingerprints(dataset), 1)) as child:
+            return child.get((), [])
     with contextlib.ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         stack.callback(np.random.set_state, np.random.get_state())

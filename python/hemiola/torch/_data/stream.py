@@ -240,20 +240,20 @@ class StreamPass:
     def is_last(self, step: int) -> bool:
         return self._stream.batch(self._number, step)[1]
 
-    def micro_batch(self, step: int, index: int) -> list[Any]:
+    def micro_batch(self, step: int, index: int, count: int = 1) -> list[Any]:
         size = self._batching.micro_batch_size
-        return self.batch(step)[index * size:(index + 1) * size]
+        return self.batch(step)[index * size:(index + count) * size]
 
     def micro_batch_count(self, step: int) -> int:
         return math.ceil(len(self.batch(step)) / self._batching.micro_batch_size)
 
-    def get(self, step: int, index: int, upcoming: object) -> Any:
-        return self.load(step, index)
+    def get(self, step: int, index: int, count: int, upcoming: object) -> Any:
+        return self.load(step, index, count)
 
-    def load(self, step: int, index: int) -> Any:
+    def load(self, step: int, index: int, count: int = 1) -> Any:
         # Collators often remove entries, but a micro-batch may be computed again.
         examples = [copy.copy(example) if isinstance(example, Mapping) else example
-                    for example in self.micro_batch(step, index)]
+                    for example in self.micro_batch(step, index, count)]
         first = step * self._batching.batch_size + index * self._batching.micro_batch_size
         describe_work(f"examples {first} to {first + len(examples) - 1} of the stream")
         seed_generators(derive_key(self.key, "load", step, index))

@@ -86,7 +86,7 @@ class _TablePass(Pass):
         waiting = collections.deque((share, index) for share in shares
                                     for index in range(self.micro_batch_count(share)))
         for share in shares:
-            yield [self.load(*waiting.popleft(), lambda: list(waiting))
+            yield [self.fetch(waiting.popleft(), lambda: list(waiting))
                    for _ in range(self.micro_batch_count(share))]
 
 
