@@ -139,7 +139,7 @@ endfunction()
 
 set(HEMIOLA_ONLY "" CACHE STRING "folders to build, to work on one floor alone; empty: all")
 set(HEMIOLA_FOLDERS core kernels codec io net sim cluster table average steps transfer record
-    events storage config control runtime agent launcher data models job trainer whatif cli)
+    events storage config control runtime agent launcher data models job trainer cli)
 if(HEMIOLA_ONLY)
   set(HEMIOLA_FOLDERS ${HEMIOLA_ONLY})
 endif()

@@ -24,7 +24,6 @@ docs:          # the documentation site, in build/site
 
 bench:         # the benchmarks that have budgets; needs an idle machine
 	scripts/setup.sh --dev && scripts/build.sh && python3 bench/compare.py
-	bench/scaling/what_if_accuracy.py
 	bench/time_limits.sh
 
 wheel:         # for pip, in build/dist

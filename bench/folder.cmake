@@ -8,7 +8,7 @@ foreach(source ${benches})
   set(folder bench)
   if(source MATCHES "/bench/reproduction/[^/]*$")
     set(folder bench/reproduction)
-  elseif(name MATCHES "^(what_if|weak_scaling)_job$")  # scripts in that folder drive them
+  elseif(name STREQUAL "weak_scaling_job")  # a script in that folder drives it
     set(folder bench/scaling)
   endif()
   set_target_properties(bench_${name} PROPERTIES

@@ -50,8 +50,7 @@ APPLICATION_LAYERS = {
     "models": ["data"],
     "job": ["data", "models"],
     "trainer": ["data", "models", "job"],
-    "whatif": ["data", "models", "job", "trainer"],
-    "cli": ["data", "models", "job", "trainer", "whatif"],
+    "cli": ["data", "models", "job", "trainer"],
 }
 # Where `#include "..."` looks.
 INCLUDE_ROOTS = ("include/", "", "apps/")

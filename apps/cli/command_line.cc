@@ -271,9 +271,6 @@ void add_simulation_options(CLI::App& app, Command& command, RawArguments& raw) 
   app.add_option("--cost-per-example", raw.cost,
                  "time to compute one example (default: as in the job's newest real run)")
       ->type_name("TIME");
-  app.get_option("job")->description(
-      "a job file or a data file to train on; or a recorded run to replay: NAME, NAME/7 or its "
-      "folder");
   app.footer(
       "For a recorded run it ranks the schemes by their predicted throughput. It then takes "
       "--nodes, --bandwidth, --latency and --slow-node, whose defaults come from the run, and "
@@ -430,25 +427,6 @@ void apply_simulation_options(Simulation& simulation, const RawArguments& raw) {
   for (const std::string& text : raw.kills) simulation.kills.push_back(node_at(text, "--kill"));
   for (const std::string& text : raw.restarts)
     simulation.restarts.push_back(node_at(text, "--restart"));
-}
-
-// Call this before apply_raw_arguments(), which adds flags to the overrides.
-void fill_what_if_question(Command& command, const RawArguments& raw, const CLI::App& sim) {
-  whatif::Question& question = command.question;
-  question = {.nodes = raw.nodes, .settings = command.overrides};
-  if (!raw.latency.empty()) question.latency = parse_duration(raw.latency, "--latency").seconds();
-  if (!raw.bandwidth.empty()) {
-    question.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
-  }
-  for (const std::string& text : raw.slow_nodes) {
-    question.slow_nodes.insert(parse_slow_node(text, "--slow-node"));
-  }
-  const std::set<std::string> replay_flags = {"job",         "settings",  "--nodes", "--bandwidth",
-                                              "--slow-node", "--latency", "--json"};
-  for (const CLI::Option* option : sim.parse_order()) {
-    const std::string name = option->get_name();
-    if (!replay_flags.contains(name)) command.job_only_flags.push_back(name);
-  }
 }
 
 void require_size_for_each(const LaunchOptions& launching, size_t nodes) {
@@ -704,7 +682,7 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
                     command);
   CLI::App* train = app.add_subcommand("train", "train a built-in model on a data file");
   CLI::App* sim =
-      app.add_subcommand("sim", "simulate a job, or predict a recorded run on other machines");
+      app.add_subcommand("sim", "train a built-in model on a simulated cluster");
   CLI::App* options = app.add_subcommand("options", "list the settings of a job");
   CLI::App* data = app.add_subcommand("data", "write an example data set");
   CLI::App* exported = app.add_subcommand("export", "convert a run's model to another format");
@@ -743,7 +721,6 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   command.verb = verb_named(app.get_subcommands().front()->get_name());
   if (!command.joining.address.empty()) return for_joining_launcher(std::move(command));
   if (const auto stop = check_target(command)) return *stop;
-  if (sim->parsed()) fill_what_if_question(command, raw, *sim);
   apply_raw_arguments(command, raw);
   return command;
 }

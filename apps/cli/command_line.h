@@ -16,7 +16,6 @@
 #include "hemiola/config.h"
 #include "hemiola/unstable/launch.h"
 #include "job/job_text.h"
-#include "whatif/what_if.h"
 
 namespace hemiola {
 
@@ -58,10 +57,6 @@ struct Command {
   std::vector<std::string> overrides;  // "key=value"; they replace settings of the job file
   // ns_per_example is 0 unless the user has given it.
   Config config{.simulation = {.ns_per_example = 0}};
-  // If Verb::sim is given an earlier run in place of a job, `question` says what is to differ from
-  // that run, and any flag in `job_only_flags` is an error.
-  whatif::Question question;
-  std::vector<std::string> job_only_flags;
   // Its `command` is set for Verb::run and Verb::join_launcher.
   LaunchOptions launching;
   std::optional<uint32_t> nodes_option;  // --nodes

@@ -1,4 +1,4 @@
-hemiola_folder(cli whatif trainer launcher)
+hemiola_folder(cli trainer launcher)
 hemiola_rarely_runs(cli)
 
 add_executable(hemiola ${PROJECT_SOURCE_DIR}/apps/cli/main.cc)

@@ -41,13 +41,10 @@ int print_text(const std::string& text) {
   return 0;
 }
 
-// Returns the run's folder, or nothing if `name` is a file or there is no such run.
-std::optional<std::string> run_named(const std::string& name) {
-  std::error_code ignored;
-  if (std::filesystem::is_regular_file(name, ignored)) return std::nullopt;
-  const std::string folder = resolve_run(name, record::has_record);
-  if (record::has_record(folder) || has_run(folder)) return folder;
-  return std::nullopt;
+void refuse_run_as_job(const std::string& name) {
+  if (is_regular_file(name) || !record::has_record(resolve_run(name, record::has_record))) return;
+  throw Error("`hemiola sim` no longer predicts a recorded run such as " + name +
+              "; give it a job file or a data file");
 }
 
 int job_command(const Command& command) {
@@ -70,7 +67,7 @@ int job_command(const Command& command) {
 int execute_command(Command& command) {
   switch (command.verb) {
     case Verb::sim:
-      if (const auto run = run_named(command.job_file)) return what_if_command(*run, command);
+      refuse_run_as_job(command.job_file);
       return job_command(command);
     case Verb::train:
       adapt_to_scheduler(command);

@@ -16,7 +16,6 @@
 #include "hemiola/unstable/storage/run_files.h"
 #include "job/job_text.h"
 #include "trainer/trainer.h"
-#include "whatif/what_if_text.h"
 
 namespace hemiola {
 namespace {
@@ -238,26 +237,6 @@ int sim_command(const JobText& text, const Command& command) {
                          job.engine.nodes() > 1 ? " --nodes 2" : ""));
   };
   return exit_code_of([&] { simulate(config, training_program(job)); });
-}
-
-int what_if_command(const std::string& run, const Command& command) {
-  if (!command.job_only_flags.empty()) {
-    throw Error(
-        fmt::format("{} is for simulating a job file; the replay of a run takes --nodes, "
-                    "--bandwidth, --latency, --slow-node and --json",
-                    command.job_only_flags[0]));
-  }
-  set_signal_handler(exit_immediately);
-  const record::RunRecord recorded = record::read_record(run);
-  const auto progress = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
-  try {
-    const whatif::Answer answer = whatif::what_if(recorded, command.question, progress);
-    fmt::print("{}", command.config.output.json ? to_text(answer_json(run, answer), 2) + "\n"
-                                                : answer_text(run, answer));
-    return 0;
-  } catch (const Error& error) {
-    throw Error(fmt::format("cannot replay {}: {}", run, error.what()), error.code());
-  }
 }
 
 int run_command(const Command& command) {

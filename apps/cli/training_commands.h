@@ -12,9 +12,6 @@ void adapt_to_scheduler(Command& command);
 // `file` is null unless the job was inferred from a data file.
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);
-
-// `hemiola sim RUN`: ranks the schemes for the earlier run in the folder `run`.
-int what_if_command(const std::string& run, const Command& command);
 int run_command(const Command& command);
 int join_command(const Command& command);
 // `hemiola node`: trains as one node, with the settings that the supervisor sends.

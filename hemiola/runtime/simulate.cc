@@ -106,8 +106,7 @@ bool has_valid_numbers(const Simulation& simulation) {
   const auto is_factor = [](double factor) { return factor > 0; };
   return std::ranges::all_of(
              std::array{simulation.ns_per_example, simulation.latency, simulation.jitter,
-                        simulation.seconds_per_message, simulation.ns_per_byte.value_or(0),
-                        simulation.hand_over_seconds},
+                        simulation.seconds_per_message, simulation.ns_per_byte.value_or(0)},
              is_time) &&
          std::ranges::all_of(
              std::array{simulation.bytes_per_second, simulation.miniature.dense_scale,
@@ -137,7 +136,7 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
   if (setup.settings.rotates() || setup.settings.merges()) options.loop_ns_per_byte = 1;
   options.loop_ns_per_byte = simulation.ns_per_byte.value_or(options.loop_ns_per_byte);
   options.loop_cost_per_message = nanoseconds(std::llround(1e9 * simulation.seconds_per_message));
-  options.hand_over = nanoseconds(std::llround(1e9 * simulation.hand_over_seconds));
+  options.hand_over = microseconds(1);
   if (simulation.miniature.dense_scale != 1 || simulation.miniature.row_scale != 1) {
     options.modelled_size = std::bind_front(full_size, simulation.miniature);
   }

@@ -73,9 +73,6 @@ struct Simulation {
   // The default of `ns_per_byte` depends on Config::scheme.
   double seconds_per_message = 1e-6;
   std::optional<double> ns_per_byte = {};
-  // Passing a worker's request to its node's communication thread, or the answer back, takes a
-  // random time between one and two times this value.
-  double hand_over_seconds = 1e-6;
   Miniature miniature = {};
   // In a simulation without faults, never take a silent node for a failed one. On a very slow link
   // that can otherwise happen, because simulated heartbeats wait behind the other messages.

@@ -136,7 +136,7 @@ def test_only_checkpoints_are_deleted_behind_the_link_to_checkpoint_dir(hemiola)
 def test_a_record_must_be_a_regular_file(hemiola, theirs, mine, kind):
     replace(theirs / "record.json",
             os.mkfifo if kind == "pipe" else lambda path: path.symlink_to(mine / "record.json"))
-    for command in (["report"], ["compare", "mine"], ["sim"]):
+    for command in (["report"], ["compare", "mine"]):
         assert "record" in hemiola.refused(*command, "theirs", timeout=HANG_TIMEOUT)
 
 

@@ -1,2 +1,0 @@
-hemiola_folder(whatif trainer runtime)
-hemiola_rarely_runs(whatif)
