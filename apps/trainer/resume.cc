@@ -84,12 +84,6 @@ void require_compatible(const Manifest& manifest, const Job& job) {
   }
   if (manifest.model != job.model_name)
     throw_setting_mismatch("model.kind", manifest.model, job.model_name);
-  // Older checkpoints of ranking lack model.loss. They have model.negatives only if it was bpr.
-  if (manifest.model == "ranking" && !manifest.settings.contains("model.loss")) {
-    const std::string saved = manifest.settings.contains("model.negatives") ? "bpr" : "squared";
-    const std::string current = job.engine.text("model.loss");
-    if (saved != current) throw_setting_mismatch("model.loss", saved, current);
-  }
   for (const auto& [key, value] : job.engine.values()) {
     const auto saved = manifest.settings.find(key);
     if (may_differ(key) || saved == manifest.settings.end()) continue;

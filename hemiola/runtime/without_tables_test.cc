@@ -83,39 +83,6 @@ TEST(WithoutTables, The_survivors_of_a_blocked_job_write_a_checkpoint_that_resum
   expect_to_resume_after_two_epochs(in_folder(folder));
 }
 
-TEST(WithoutTables, A_checkpoint_with_the_placeholder_table_of_version_0_3_resumes) {
-  for (const char* scheme : {"bsp", "local(2)"}) {
-    SCOPED_TRACE(scheme);
-    const test::TempFolder folder;
-    const Config config = in_folder(folder, {.nodes = 2, .scheme = scheme});
-    simulate(config, [](hemiola::Run& run) {
-      run.table("none", {.rows = 1});
-      Summing{.epochs = 2}(run);
-    });
-    expect_to_resume_after_two_epochs(config);
-    EXPECT_TRUE(last_checkpoint_in(folder).manifest.tables.empty());
-  }
-}
-
-TEST(WithoutTables, A_table_that_a_program_calls_none_is_an_ordinary_one) {
-  for (const size_t rows : {1, 2}) {
-    const test::TempFolder folder;
-    const auto counting_to = [rows](int epochs) {
-      return [=](hemiola::Run& run) {
-        const Table table = run.table("none", {.rows = rows});
-        for ([[maybe_unused]] const int epoch : run.epochs(epochs))
-          table.push(std::vector<uint64_t>{0}, {1});
-      };
-    };
-    simulate(in_folder(folder), counting_to(2));
-    simulate(resuming(in_folder(folder)), counting_to(3));
-    EXPECT_EQ(saved_values(folder, "none").at(0), 3);
-    if (rows == 1) continue;  // its checkpoint looks like one of version 0.3 without tables
-    expect_error(ErrorCode::incompatible,
-                 [&] { simulate(resuming(in_folder(folder)), Summing()); });
-  }
-}
-
 TEST(WithoutTables, Waiting_at_a_barrier_counts_as_idle_time) {
   const test::TempFolder folder;
   Config config = in_folder(folder, {.nodes = 2});

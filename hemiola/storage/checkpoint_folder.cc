@@ -33,8 +33,7 @@ std::optional<uint32_t> sequence_of(std::string_view name) {
 // Whether a checkpoint can have a file of this name. Its folder may also hold the user's own files.
 bool is_checkpoint_file(std::string_view name) {
   return name.find(".safetensors") != name.npos || name.starts_with("names.") ||
-         name.starts_with("state.") || name == kPositionPart || name.starts_with(kManifestFile) ||
-         name.starts_with("node-");  // up to 0.4, each node wrote a list of its files
+         name.starts_with("state.") || name == kPositionPart || name.starts_with(kManifestFile);
 }
 
 bool is_folder(const std::string& path) {

@@ -135,7 +135,6 @@ void fields(F& f, LogOf& progress) {
   uint32_t pass = log.pass();
   double ended = log.last_pass_ended();
   f("pass", pass), f("last_pass_ended", ended);
-  hex_field(f, "position", progress.m.position_of_version_3);
   if constexpr (F::kReads) {
     if (!(ended >= 0 && ended < 1e9)) f.fail("`last_pass_ended` is not a valid time");
     log = ProgressLog(pass, ended);

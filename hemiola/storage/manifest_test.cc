@@ -44,7 +44,6 @@ Manifest example_checkpoint() {
   for (uint32_t pass = 0; pass < 4; ++pass) {
     m.progress_log->close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
   }
-  m.position_of_version_3 = std::string("\0\xff\"", 3);
   m.progress_log->add(4, {7, {0.25, 100}});
   m.clock = 1234;
   m.nodes = 2;
@@ -76,7 +75,6 @@ TEST(Manifest, Manifests_of_models_and_checkpoints_survive_a_round_trip) {
     EXPECT_EQ(read.epoch(), m.epoch());
     EXPECT_EQ(read.progress_log->pass(), m.progress_log->pass());
     EXPECT_EQ(read.progress_log->done(), m.progress_log->done());
-    EXPECT_EQ(read.position_of_version_3, m.position_of_version_3);
     EXPECT_EQ(read.progress_log->last_pass_ended(), m.progress_log->last_pass_ended());
   }
   const Manifest read = parse_manifest(to_json(example_checkpoint()), "m.json");

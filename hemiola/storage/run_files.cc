@@ -96,11 +96,6 @@ void check_run_folder(const std::string& folder) {
       refuse_special_files_below(folder + "/" + name);
     }
   }
-  if (is_regular_file(folder + "/checkpoint-host")) {
-    throw Error(folder +
-                "/checkpoint-host names the host on which version 0.2 has left this run's results; "
-                "copy them here, and delete that file");
-  }
   const std::string checkpoints = checkpoints_of_run(folder);
   refuse_special_files_below(is_link(checkpoints) ? checkpoints + "/." : checkpoints);
 }

@@ -135,7 +135,6 @@ struct ExactModel {
   // Lines "key = value" that must be equal in all workers, such as shapes. A process whose lines
   // differ is not admitted to the job, and cannot resume its checkpoints.
   std::string identity = {};
-  std::string former_identity = {};  // if set, a checkpoint that was written with it is resumed too
   std::string state_file = "state.bin";  // the checkpoint file that stores what `save` returns
   // Optional. If a part that `save` has just returned is a copy that will not change, such as a
   // download from a GPU, this returns what keeps it alive, and the engine need not copy it again.

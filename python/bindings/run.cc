@@ -188,7 +188,7 @@ void declare_exact_steps(Self self,
                          const std::vector<std::tuple<std::string, size_t, bool>>& tensors,
                          nb::object save, nb::object load, const nb::dict& checks,
                          uint32_t check_every, const std::string& precision,
-                         const std::string& identity, const std::string& former_identity,
+                         const std::string& identity,
                          const std::string& state_file, nb::handle averaged) {
   if (precision != "fixed64" && precision != "float32") {
     throw Error("precision must be \"fixed64\" or \"float32\", not \"" + precision + "\"");
@@ -197,7 +197,6 @@ void declare_exact_steps(Self self,
       .check_every = check_every,
       .precision = precision == "fixed64" ? SumPrecision::fixed64 : SumPrecision::float32,
       .identity = identity,
-      .former_identity = former_identity,
       .state_file = state_file};
   for (const auto& [name, size, is_mean] : tensors) model.tensors.push_back({name, size, is_mean});
   if (!averaged.is_none()) model.averaged = self.averaged_values(averaged);
@@ -312,7 +311,7 @@ bool contribute(Self self, const nb::list& tensors, uint64_t examples, double we
 void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker
       .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg(),
-           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
+           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
       .def("contribute", contribute, nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none());
   worker.def("steps", [](Self self, uint64_t count, const std::string& data) {
     return self.open_loop([&](Run&) { return self.exact().steps(count, data); }, kSameValue);

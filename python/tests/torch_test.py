@@ -428,19 +428,6 @@ def test_a_resume_loads_small_frozen_parameters_and_names_a_large_one_that_diffe
     train_beside_frozen(join, 3, small=1.0, large=2.0, settings={"cluster.on_mismatch": "warn"})
 
 
-def test_a_checkpoint_of_0_4_resumes_only_with_its_frozen_parameters(join, monkeypatch):
-    identity = TrainingState.identity
-    with monkeypatch.context() as as_in_0_4:
-        as_in_0_4.setattr(TrainingState, "identity",
-                          lambda state, **_: identity(state, as_in_0_4=True))
-        as_in_0_4.setattr(_parameters, "_small_frozen", lambda _: set())
-        as_in_0_4.setattr(_parameters.FrozenParameters, "fingerprints", lambda _: [])
-        train_beside_frozen(join, 1, small=1.0, large=1.0)
-    with pytest.raises(hemiola.Error, match="another model"):
-        train_beside_frozen(join, 2, small=2.0, large=1.0)
-    train_beside_frozen(join, 2, small=1.0, large=1.0)
-
-
 def test_the_frozen_copy_of_a_head_is_sent_although_the_layers_before_it_are_as_large():
     layers = [nn.Linear(600, 600).requires_grad_(False) for _ in range(5)]
     model = nn.Sequential(*layers, copy.deepcopy(layers[-1]).requires_grad_())

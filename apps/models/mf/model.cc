@@ -15,7 +15,7 @@ namespace {
 RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
 
 // The range of all ratings that the model has learnt from, to which its predictions are clipped. It
-// is unknown if the run resumes a checkpoint of an earlier version.
+// is unknown if the run starts from a model of an earlier version.
 void add_rating_range(const MfBlockGrid& grid, const InheritedState& inherited,
                       std::map<std::string, double>& facts) {
   double lowest = grid.lowest(), highest = grid.highest();

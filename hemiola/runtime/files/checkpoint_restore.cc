@@ -25,25 +25,19 @@ std::string counted(uint64_t n, const std::string& what) {
   return std::to_string(n) + " " + what + (n == 1 ? "" : "s");
 }
 
-void require_position(const Manifest& manifest, const std::string& path) {
-  if (!manifest.position_file.name.empty() || !manifest.position_of_version_3.empty()) return;
+// The position has had a file of its own since 0.5.
+void refuse_old_checkpoint(const Manifest& manifest, const std::string& path) {
+  if (!manifest.position_file.name.empty()) return;
   const std::string& own_file = manifest.program_file.name;
   throw Error(
       fmt::format(
-          "{} was written by Hemiola 0.2, whose checkpoints cannot be resumed; "
+          "{} was written by a version of Hemiola before 0.5, whose checkpoints cannot be resumed; "
           "finish the run with that version, or {}",
           path,
           own_file.empty()
               ? "stop it there and start a new run from its model with --resume RUN/model"
               : "load the weights in its " + own_file + " before join() and start a new run"),
       ErrorCode::incompatible);
-}
-
-// Version 0.3 gave a job without tables one called "none", which holds a single float.
-void drop_placeholder_table(Manifest& manifest) {
-  if (manifest.tables.size() != 1) return;
-  const StoredTable& table = manifest.tables[0];
-  if (table.name == "none" && table.rows == 1 && table.row_length() == 1) manifest.tables.clear();
 }
 
 void require_same_way_of_training(const Manifest& manifest, const Declarations& declared,
@@ -67,8 +61,7 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
   const bool is_saved_model = checkpoint.manifest().sequence == 0;
   if (!stored && (!exact || (is_saved_model && declared.has_exact_tables()))) return;
   if (stored && exact &&
-      std::ranges::count(declared.digests_of_exact_model(),
-                         decode_state_note(checkpoint.manifest().program_note).model_digest) > 0) {
+      declared.digest_of_exact_model() == decode_state_note(checkpoint.manifest().program_note).model_digest) {
     return;
   }
   if (const uint64_t seed = checkpoint.manifest().seed; stored && exact && seed != own_seed) {
@@ -113,8 +106,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   Manifest& manifest = good.manifest;
   const Description& description = declared.description();
   const bool is_checkpoint = manifest.sequence > 0;
-  if (is_checkpoint) require_position(manifest, path);
-  if (is_checkpoint && declared.tables().empty()) drop_placeholder_table(manifest);
+  if (is_checkpoint) refuse_old_checkpoint(manifest, path);
   if (is_checkpoint) require_same_way_of_training(manifest, declared, path);
   const bool other_data = manifest.data != description.data_digest;
   const ResumeChoice choice =
@@ -125,7 +117,6 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
     manifest.progress_log->start_over();
     manifest.epochs.clear();
     manifest.position_file = {};
-    manifest.position_of_version_3.clear();
   }
   CheckpointReader checkpoint(std::move(good), declared.job_data());
   require_same_kind_of_state(checkpoint, declared, config.seed, path);

@@ -283,7 +283,7 @@ TEST(CheckpointRestore, A_checkpoint_of_a_program_with_other_state_is_refused) {
 }
 
 TEST(CheckpointRestore,
-     A_checkpoint_of_version_0_2_is_refused_with_the_advice_to_start_from_the_model) {
+     A_checkpoint_from_before_0_5_is_refused_with_the_advice_to_start_from_the_model) {
   const TempFolder folder, next;
   simulate(in_folder(folder), Counting{.epochs = 1});
   GoodCheckpoint checkpoint = newest(folder.path("run/checkpoints"));
@@ -295,20 +295,6 @@ TEST(CheckpointRestore,
   expect_error("/model", resume);
   simulate(in_folder(next, {.resume = folder.path("run/model")}), Counting{.epochs = 1});
   EXPECT_EQ(saved_values(next, "exact").at(0), 16);
-}
-
-TEST(CheckpointRestore, A_checkpoint_of_version_0_4_has_its_position_in_the_manifest_and_resumes) {
-  const TempFolder folder;
-  simulate(in_folder(folder), Counting{.epochs = 1});
-  auto [path, manifest] = newest(folder.path("run/checkpoints"));
-  const std::string file = path + "/" + std::exchange(manifest.position_file, {}).name;
-  manifest.position_of_version_3 = text_in(file);
-  std::filesystem::remove(file);
-  std::ofstream(path + "/manifest.json") << to_json(manifest);
-  ASSERT_NE(text_in(path + "/manifest.json").find("\"version\": 3"), std::string::npos);
-
-  simulate(resuming(in_folder(folder)), Counting{.epochs = 2});
-  EXPECT_EQ(saved_values(folder, "exact").at(0), 16);
 }
 
 }  // namespace

@@ -397,9 +397,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   } else {
     describe_compression(config_.sync.average.codec, *exact_steps_);
   }
-  digests_of_exact_model_ = {digest_of(model, model.identity)};
-  if (!model.former_identity.empty())
-    digests_of_exact_model_.push_back(digest_of(model, model.former_identity));
+  digest_of_exact_model_ = digest_of(model, model.identity);
   fingerprints_.push_back(fingerprint_of_sums(model.precision == SumPrecision::float32));
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",

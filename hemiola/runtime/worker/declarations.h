@@ -78,8 +78,7 @@ class Declarations {
   const std::vector<SamplerSpec>& samplers() const { return samplers_; }
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
   const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
-  // Those that a checkpoint of this model may have.
-  const std::vector<uint64_t>& digests_of_exact_model() const { return digests_of_exact_model_; }
+  uint64_t digest_of_exact_model() const { return digest_of_exact_model_; }
   const Fingerprints& fingerprints() const { return fingerprints_; }
   const Description& description() const { return description_; }
   // The declarations that must be the same in all workers, as lines "key = value".
@@ -139,7 +138,7 @@ class Declarations {
   std::vector<SamplerSpec> samplers_;
   std::vector<DeclaredHook> hooks_;
   std::optional<steps::Options> exact_steps_;
-  std::vector<uint64_t> digests_of_exact_model_;
+  uint64_t digest_of_exact_model_ = 0;
   AveragedValues exact_weights_;
   Description description_;
   Fingerprints fingerprints_;

@@ -582,7 +582,7 @@ class Run:
     def _exact_steps(self, tensors: Iterable[tuple[str, int, bool]],
                      save: Callable[[], Sequence[Any]], load: Callable[[memoryview], object],
                      check_every: int = 32, precision: str = "fixed64", identity: str = "",
-                     former_identity: str = "", state_file: str = "state.bin",
+                     state_file: str = "state.bin",
                      averaged: AveragedValues | None = None,
                      **checks: Callable[[], object]) -> ExactSteps:
         """Declares a model that is trained in exact steps, as ExactModel does in C++.
@@ -599,7 +599,7 @@ class Run:
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))
                                           for name, size, averaged in tensors],
                           save, load, checks, whole_number(check_every, "check_every"), precision,
-                          identity, former_identity, state_file, averaged)
+                          identity, state_file, averaged)
         self._save_exact_state = save
         return ExactSteps(self._engine)
 

@@ -60,13 +60,11 @@ class ExactRun(Run):
             if text := self._devices_in_use() + ("" if replica else self._promise(precision)):
                 self._describe(text=text)
             own_time = OwnTime(device_of(model))
-            seed_line = f"seed of the data = {self._seed}\n"
             engine = self._exact_steps(
                 tensors=tensors, precision=precision,
                 save=training_state.save, load=training_state.load, hash=training_state.hash,
                 check_every=check_every, state_file="state.safetensors",
-                identity=training_state.identity() + seed_line,
-                former_identity=training_state.identity(as_in_0_4=True) + seed_line,
+                identity=training_state.identity() + f"seed of the data = {self._seed}\n",
                 averaged=(replica.averaged_values(own_time.measuring("copying")) if replica
                           else rows.dense.saved_values() if rows else None),
                 find_non_finite=training_state.find_non_finite, weights=training_state.weights,

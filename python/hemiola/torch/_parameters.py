@@ -124,13 +124,11 @@ class Parameters:
         return {name: parameter for name, parameter in self.frozen_at_join.to_send().items()
                 if name in self.never_trained}
 
-    def identity(self, as_in_0_4: bool) -> dict[str, str]:
+    def identity(self) -> dict[str, str]:
         """Describes what must be equal on all nodes from the start."""
         lines = {f"parameter {name}": f"{parameter.dtype} {list(parameter.shape)}"
                  for name, parameter in self.by_name.items()}
-        frozen = self.frozen_at_join.initial_hashes.values()
-        lines["frozen parameters"] = str(len(frozen)) + (
-            f" with the hash {combine_hashes(frozen):016x}" if as_in_0_4 else "")
+        lines["frozen parameters"] = str(len(self.frozen_at_join.initial_hashes))
         return lines
 
     def notice_changes(self) -> None:

@@ -72,9 +72,9 @@ class TrainingState:
             self._optimizers_with_state = count
             self._encode_structure({})
 
-    def identity(self, as_in_0_4: bool = False) -> str:
+    def identity(self) -> str:
         """Returns the lines "key = value" that must be equal on all nodes."""
-        lines = self.parameters.identity(as_in_0_4)
+        lines = self.parameters.identity()
         for name, buffer in self.buffers.by_name().items():
             lines[f"buffer {name}"] = f"{buffer.dtype} {list(buffer.shape)}"
         lines["optimizer"] = ", ".join(
@@ -171,7 +171,7 @@ class TrainingState:
         own = self.parameters.frozen_at_join
         for name in changed_frozen:
             own.load(name, reader.tensor(f"model.{name}"))
-        own.hash_of_small = structure.get("hash_of_small", own.hash_of_small)  # not in 0.4
+        own.hash_of_small = structure["hash_of_small"]
         for name, parameter in self.parameters.trainable.items():
             if f"model.{name}" in reader and name not in changed_frozen:
                 self.parameters.never_trained.discard(name)

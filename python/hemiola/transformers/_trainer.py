@@ -363,6 +363,6 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         return [self.state.log_history, time.time() - self._start_time, self._best_weights.tensors]
 
     def _restore_history(self, history: list[Any]) -> None:
-        self.state.log_history, seconds, *best = history  # version 0.3 had no best weights
-        self._best_weights.keep(best[0] if best else {})
+        self.state.log_history, seconds, best_weights = history
+        self._best_weights.keep(best_weights)
         self._start_time = time.time() - seconds

@@ -118,7 +118,6 @@ struct Manifest {
   StoredProgress progress_log;
   std::vector<EpochRecord> epochs;  // statistics of the finished epochs
   StoredFile position_file;
-  std::string position_of_version_3;  // its content, which used to be in the manifest
   StoredFile program_file;   // the user program's state; has an empty name if there is none
   std::string program_note;  // opaque bytes that the program stored with that file
   StoredFile grid_file;      // the state of compressed exact steps; may have an empty name too
