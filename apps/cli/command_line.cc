@@ -681,8 +681,7 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   add_leave_options(*app.add_subcommand("leave", "remove machines or nodes from a running job"),
                     command);
   CLI::App* train = app.add_subcommand("train", "train a built-in model on a data file");
-  CLI::App* sim =
-      app.add_subcommand("sim", "train a built-in model on a simulated cluster");
+  CLI::App* sim = app.add_subcommand("sim", "train a built-in model on a simulated cluster");
   CLI::App* options = app.add_subcommand("options", "list the settings of a job");
   CLI::App* data = app.add_subcommand("data", "write an example data set");
   CLI::App* exported = app.add_subcommand("export", "convert a run's model to another format");

@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "data/files/npy.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {

@@ -8,7 +8,7 @@
 #include <sstream>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/storage/model_for_test.h"
 #include "hemiola/unstable/core/text/json.h"
 

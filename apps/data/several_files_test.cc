@@ -10,7 +10,7 @@
 #include "data/ratings/ratings.h"
 #include "data/tabular/table.h"
 #include "data/text/text.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

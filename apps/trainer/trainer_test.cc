@@ -5,6 +5,7 @@
 #include <limits>
 #include <thread>
 
+#include "hemiola/events/json_text_for_test.h"
 #include "hemiola/events/summary.h"
 #include "hemiola/runtime/node/simulated_node.h"
 #include "hemiola/runtime/programs_for_test.h"
@@ -319,7 +320,7 @@ TEST(Trainer, A_loss_that_is_not_finite_fails_the_job_and_names_the_learning_rat
 // ---- Whole jobs
 
 std::map<std::string, double> summary_in(const test::TempFolder& folder) {
-  return numbers_in_json(folder.read("run/summary.json"), "summary.json");
+  return numbers_in_json(folder.read("run/summary.json"));
 }
 
 TEST(RealTraining, A_job_of_one_node_runs_without_an_address) {

@@ -18,7 +18,7 @@
 #include "bench/support/report.h"
 #include "hemiola/average/state_machine.h"
 #include "hemiola/cluster/state_machine.h"
-#include "hemiola/net/toy.h"
+#include "hemiola/net/toy_for_test.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola::bench {

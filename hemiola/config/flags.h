@@ -66,8 +66,4 @@ struct Flags {
   }
 };
 
-inline Output output_of(const Flags& flags) {
-  return {flags.quiet, flags.verbose, flags.json, flags.terminal, flags.colour, flags.events_file};
-}
-
 }  // namespace hemiola

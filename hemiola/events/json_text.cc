@@ -205,18 +205,6 @@ Json::Object event_json(const LogMessage& e) {
 
 Json::Object event_json(const TextOutput& e) { return {{"event", "text"}, {"text", e.text}}; }
 
-// Collects all numbers under their paths, including those in nested objects and arrays.
-void collect(const Json& json, const std::string& path, std::map<std::string, double>& numbers) {
-  if (const auto number = json.number()) numbers[path] = *number;
-  const std::string start = path.empty() ? "" : path + "/";
-  if (json.object()) {
-    for (const auto& [name, value] : *json.object()) collect(value, start + name, numbers);
-  }
-  for (size_t i = 0; json.array() && i < json.array()->size(); ++i) {
-    collect((*json.array())[i], start + std::to_string(i), numbers);
-  }
-}
-
 }  // namespace
 
 std::string to_json(const Summary& s) {
@@ -293,14 +281,6 @@ std::string to_json_line(const RunEvent& event) {
 
 std::string to_json(const std::map<std::string, double>& numbers) {
   return to_text(Json::Object(numbers.begin(), numbers.end()), kAllLevels, true) + "\n";
-}
-
-std::map<std::string, double> numbers_in_json(const std::string& text, const std::string& path) {
-  const Json json = parse_json(text, path + " is not a JSON object");
-  if (!json.object()) throw Error(path + " is not a JSON object");
-  std::map<std::string, double> numbers;
-  collect(json, "", numbers);
-  return numbers;
 }
 
 }  // namespace hemiola

@@ -4,6 +4,7 @@
 
 #include <limits>
 
+#include "hemiola/events/json_text_for_test.h"
 #include "hemiola/events/summary.h"
 #include "hemiola/events/summary_for_test.h"
 #include "hemiola/unstable/core/check.h"
@@ -38,7 +39,7 @@ TEST(JsonText, Rows_are_reported_for_the_job_and_for_each_table) {
   Summary s = summary_for_test();
   s.totals.tables.tables[0].missed_rows = 3;
   s.totals.tables.tables[0].moved_rows = 2;
-  const auto numbers = numbers_in_json(to_json(s), "summary.json");
+  const auto numbers = numbers_in_json(to_json(s));
   for (const std::string where : {"rows/", "tables/0/rows/"}) {
     EXPECT_EQ(numbers.at(where + "local"), 10);
     EXPECT_EQ(numbers.at(where + "missed"), 3);
@@ -51,7 +52,7 @@ TEST(JsonText, Survived_failures_are_reported_only_if_there_were_any) {
   EXPECT_EQ(to_json(s).find("survived"), std::string::npos);
   s.totals.history = {.changes = 2, .lost = 1, .left = 0, .joined = 1, .paused = 0.5};
   s.totals.history.rows.from_backups = 12;
-  const auto numbers = numbers_in_json(to_json(s), "summary.json");
+  const auto numbers = numbers_in_json(to_json(s));
   EXPECT_EQ(numbers.at("survived/nodes_lost"), 1);
   EXPECT_EQ(numbers.at("survived/nodes_joined"), 1);
   EXPECT_EQ(numbers.at("survived/seconds_paused"), 0.5);
@@ -76,16 +77,10 @@ TEST(JsonText, A_nan_is_written_as_null) {
 }
 
 TEST(JsonText, Numbers_can_be_read_back_by_their_paths) {
-  const auto numbers = numbers_in_json(to_json(summary_for_test()), "summary.json");
+  const auto numbers = numbers_in_json(to_json(summary_for_test()));
   EXPECT_EQ(numbers.at("samples"), 1234);
   EXPECT_EQ(numbers.at("rows/local"), 10);
   EXPECT_EQ(numbers.at("epochs/0/metrics/rmse"), 0.25);
-}
-
-TEST(JsonText, Text_that_is_not_a_json_object_is_rejected) {
-  for (const char* text : {"", "{", "[1]", "3"}) {
-    EXPECT_THROW(numbers_in_json(text, "a.json"), Error) << text;
-  }
 }
 
 }  // namespace

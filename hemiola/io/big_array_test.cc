@@ -5,7 +5,7 @@
 #include <fstream>
 #include <numeric>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/unstable/io/temp_folder.h"
 
 namespace hemiola {

@@ -5,7 +5,7 @@
 #include <cerrno>
 
 #include "hemiola/io/faulty_disk_for_test.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/unstable/io/publish.h"
 
 namespace hemiola {

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "hemiola/io/file_size_limit_for_test.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

@@ -11,6 +11,7 @@
 
 #include "hemiola/core/environment_for_test.h"
 #include "hemiola/core/random.h"
+#include "hemiola/sim/random_faults_for_test.h"
 
 namespace hemiola {
 namespace {

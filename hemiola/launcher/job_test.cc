@@ -13,6 +13,7 @@
 #include "hemiola/agent/agent_policy.h"
 #include "hemiola/core/environment_for_test.h"
 #include "hemiola/core/random.h"
+#include "hemiola/sim/random_faults_for_test.h"
 
 namespace hemiola::fleet::model {
 namespace {

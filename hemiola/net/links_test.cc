@@ -13,7 +13,7 @@
 #include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/net/node.h"
-#include "hemiola/net/toy.h"
+#include "hemiola/net/toy_for_test.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola::net {

@@ -10,7 +10,7 @@
 #include <mutex>
 
 #include "hemiola/core/random.h"
-#include "hemiola/net/toy.h"
+#include "hemiola/net/toy_for_test.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/text/failure_text.h"
 

@@ -72,30 +72,6 @@ Fault leave(Instant at, NodeId node, LeaveAsked request = {});
 
 // For example "freeze node 2 at 1.500000 s for 0.250000 s"
 std::string to_string(const Fault& fault);
-// For example "lost links" or "freezes".
-const char* plural_of(Fault::Kind kind);
-
-struct RandomFaultOptions {
-  uint32_t nodes = 0;
-  // Faults begin by this time. Only restarts and the clogs of a burst (see below) may begin later.
-  Duration horizon = seconds(1);
-  Duration longest = milliseconds(50);  // no fault lasts longer
-  double faults_per_node = 2;           // on average
-  bool drops = true;
-  bool cuts = true;
-  bool clogs = true;
-  bool freezes = true;
-  bool slows = true;
-  bool half_opens = false;
-  // A node is killed a second time only if all have been hit and `restart_delay` is set.
-  uint32_t kills = 0;
-  // A killed node restarts after this time plus a random delay of up to `longest`; 0: never.
-  Duration restart_delay{};
-  uint32_t store_outages = 0;  // how many times, each for up to `longest`
-};
-
-// Returns a schedule in order of time. It may contain a burst, which clogs the links of some nodes
-// one after another and frees them in a different order (FoundationDB's "swizzling").
-std::vector<Fault> random_faults(uint64_t seed, const RandomFaultOptions& options);
+bool involves_two_nodes(Fault::Kind kind);
 
 }  // namespace hemiola::sim

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "hemiola/sim/random_faults_for_test.h"
+
 namespace hemiola::sim {
 namespace {
 

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "hemiola/sim/random_faults_for_test.h"
 #include "hemiola/sim/toy_for_test.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/unstable/core/check.h"

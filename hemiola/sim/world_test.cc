@@ -5,6 +5,7 @@
 #include <set>
 #include <stdexcept>
 
+#include "hemiola/sim/random_faults_for_test.h"
 #include "hemiola/sim/toy_for_test.h"
 #include "hemiola/unstable/core/check.h"
 

@@ -324,8 +324,7 @@ Snapshot CheckpointReader::program_state() const {
 
 Bytes CheckpointReader::position() const {
   const Manifest& m = good_.manifest;
-  return m.position_file.name.empty() ? Bytes()
-                                      : map_part(good_.path, m.position_file);
+  return m.position_file.name.empty() ? Bytes() : map_part(good_.path, m.position_file);
 }
 
 // Uses memcpy because the tensor may be unaligned.

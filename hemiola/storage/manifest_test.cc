@@ -7,7 +7,7 @@
 
 #include "hemiola/cluster/work/progress_log.h"
 #include "hemiola/core/random.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/storage/model_for_test.h"
 #include "hemiola/unstable/io/safetensors.h"
 

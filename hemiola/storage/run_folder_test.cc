@@ -7,7 +7,7 @@
 #include <thread>
 #include <utility>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/io/file_store.h"
 #include "hemiola/unstable/io/temp_folder.h"

@@ -188,8 +188,8 @@ void declare_exact_steps(Self self,
                          const std::vector<std::tuple<std::string, size_t, bool>>& tensors,
                          nb::object save, nb::object load, const nb::dict& checks,
                          uint32_t check_every, const std::string& precision,
-                         const std::string& identity,
-                         const std::string& state_file, nb::handle averaged) {
+                         const std::string& identity, const std::string& state_file,
+                         nb::handle averaged) {
   if (precision != "fixed64" && precision != "float32") {
     throw Error("precision must be \"fixed64\" or \"float32\", not \"" + precision + "\"");
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "hemiola/average/graphs/graph_for_test.h"
 #include "tests/averaging/average_rounds.h"
 
 namespace hemiola::averaging {

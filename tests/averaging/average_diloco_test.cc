@@ -6,6 +6,7 @@
 
 #include "hemiola/average/schemes/diloco.h"
 #include "hemiola/sim/faults.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "tests/averaging/average_troubles.h"
 #include "tests/support/largest_error.h"
 

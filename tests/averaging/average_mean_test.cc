@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "hemiola/sim/faults.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "tests/averaging/average_world.h"
 
 namespace hemiola::averaging {

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <set>
 
+#include "hemiola/average/graphs/graph_for_test.h"
+
 namespace hemiola::averaging {
 
 RoundsRecorder::RoundsRecorder(Trial& trial)

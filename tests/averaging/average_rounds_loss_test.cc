@@ -6,6 +6,7 @@
 
 #include "hemiola/average/schemes/neighbour_rounds.h"
 #include "hemiola/sim/faults.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "tests/averaging/average_world.h"
 
 namespace hemiola::averaging {

@@ -7,6 +7,7 @@
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/node/run_choice.h"
 #include "hemiola/runtime/node/simulated_node.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "hemiola/sim/world.h"
 
 namespace hemiola::test {

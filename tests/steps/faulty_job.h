@@ -9,6 +9,7 @@
 #include "hemiola/core/memory/shared_memory_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/node/simulated_node.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "hemiola/sim/world.h"
 #include "tests/steps/training.h"
 

@@ -12,6 +12,7 @@
 #include "hemiola/io/disk_calls.h"
 #include "hemiola/io/faulty_disk_for_test.h"
 #include "hemiola/runtime/node/simulated_node.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/storage/checkpoint_reader.h"
 #include "hemiola/unstable/io/temp_folder.h"

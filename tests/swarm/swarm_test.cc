@@ -15,6 +15,7 @@
 #include <cstdlib>
 
 #include "hemiola/core/random.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "tests/support/seeds.h"
 #include "tests/swarm/swarm_count.h"
 #include "tests/swarm/swarm_watch.h"

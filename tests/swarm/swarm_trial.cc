@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "hemiola/core/random.h"
+#include "hemiola/sim/random_faults_for_test.h"
 #include "job/job_text.h"
 
 namespace hemiola::swarm {

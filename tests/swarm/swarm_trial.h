@@ -9,9 +9,9 @@
 #include "hemiola/average/replicas/options.h"
 #include "hemiola/cluster/options.h"
 #include "hemiola/sim/faults.h"
-#include "hemiola/sim/partition.h"
 #include "hemiola/table/options/options.h"
 #include "job/job.h"
+#include "tests/swarm/link_cuts.h"
 
 namespace hemiola::swarm {
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "hemiola/sim/random_faults_for_test.h"
+
 namespace hemiola::oracle {
 namespace {
 

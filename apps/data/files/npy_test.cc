@@ -5,7 +5,7 @@
 #include <cstring>
 #include <vector>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

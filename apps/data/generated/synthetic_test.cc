@@ -6,7 +6,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

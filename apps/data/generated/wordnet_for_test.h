@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola::test {
 

@@ -8,13 +8,6 @@ namespace {
 constexpr size_t kTextBufferBytes = 1 << 20;
 constexpr size_t kMaxNumberChars = 128;
 
-template <class Set>
-void write(const std::string& path, const Set& set) {
-  TextFile file(path);
-  file.add(set);
-  file.commit();
-}
-
 }  // namespace
 
 TextFile::TextFile(const std::string& path)
@@ -65,11 +58,6 @@ void TextFile::add(const SparseExamples& examples) {
     }
     character('\n');
   }
-}
-
-void write_ratings(const std::string& path, const Ratings& ratings) { write(path, ratings); }
-void write_libsvm(const std::string& path, const SparseExamples& examples) {
-  write(path, examples);
 }
 
 }  // namespace hemiola

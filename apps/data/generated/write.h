@@ -31,7 +31,4 @@ class TextFile {
   size_t at_ = 0;  // the bytes of buffer_ that are filled
 };
 
-void write_ratings(const std::string& path, const Ratings& ratings);
-void write_libsvm(const std::string& path, const SparseExamples& examples);
-
 }  // namespace hemiola

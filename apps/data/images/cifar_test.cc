@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

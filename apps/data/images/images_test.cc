@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "data/images/idx.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

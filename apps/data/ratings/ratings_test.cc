@@ -5,7 +5,7 @@
 #include <limits>
 
 #include "data/ratings/ratings_for_test.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

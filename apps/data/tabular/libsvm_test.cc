@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

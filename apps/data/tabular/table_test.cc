@@ -5,7 +5,7 @@
 #include <cmath>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/unstable/core/text/number_text.h"
 
 namespace hemiola {

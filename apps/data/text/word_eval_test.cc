@@ -1,6 +1,6 @@
 #include "data/text/word_eval.h"
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 
 namespace hemiola {
 namespace {

@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "data/images/idx.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "models/scores_for_test.h"
 
 namespace hemiola {

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "hemiola/core/random.h"
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/unstable/core/check.h"
 #include "hemiola/unstable/core/local_parameters.h"
 

@@ -4,7 +4,7 @@
 
 #include <cmath>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "models/scores_for_test.h"
 
 namespace hemiola {

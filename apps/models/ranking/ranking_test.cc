@@ -5,7 +5,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/unstable/core/check.h"
 #include "models/ranking/ranking_for_test.h"
 

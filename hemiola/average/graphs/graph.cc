@@ -46,16 +46,6 @@ Graph graph_of_edges(uint32_t n, std::vector<Edge> edges) {
   return graph;
 }
 
-std::vector<Edge> edges_of(const Graph& graph) {
-  std::vector<Edge> edges;
-  for (uint32_t a = 0; a < graph.size(); ++a) {
-    for (const uint32_t b : graph.neighbours[a]) {
-      if (a < b) edges.push_back({a, b});
-    }
-  }
-  return edges;
-}
-
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from) {
   std::vector<uint32_t> hops(graph.size(), kUnreachable);
   std::vector<uint32_t> queue{from};

@@ -31,9 +31,6 @@ struct Graph {
 // are below n.
 Graph graph_of_edges(uint32_t n, std::vector<Edge> edges);
 
-// Returns the edges in sorted order. Each occurs once, with a < b.
-std::vector<Edge> edges_of(const Graph& graph);
-
 inline constexpr uint32_t kUnreachable = std::numeric_limits<uint32_t>::max();
 
 // The length of the shortest path from `from` to each worker, or kUnreachable.

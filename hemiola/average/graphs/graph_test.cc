@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "hemiola/average/graphs/graph_for_test.h"
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/core/random.h"
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "hemiola/average/graphs/graph_for_test.h"
 #include "hemiola/unstable/core/check.h"
 
 namespace hemiola {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "hemiola/average/graphs/graph_for_test.h"
 #include "hemiola/core/random.h"
 
 namespace hemiola {

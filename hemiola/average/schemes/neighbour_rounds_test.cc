@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/average/graphs/graph_for_test.h"
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/state_machine.h"
 #include "hemiola/unstable/core/check.h"

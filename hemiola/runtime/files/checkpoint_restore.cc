@@ -61,7 +61,8 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
   const bool is_saved_model = checkpoint.manifest().sequence == 0;
   if (!stored && (!exact || (is_saved_model && declared.has_exact_tables()))) return;
   if (stored && exact &&
-      declared.digest_of_exact_model() == decode_state_note(checkpoint.manifest().program_note).model_digest) {
+      declared.digest_of_exact_model() ==
+          decode_state_note(checkpoint.manifest().program_note).model_digest) {
     return;
   }
   if (const uint64_t seed = checkpoint.manifest().seed; stored && exact && seed != own_seed) {

@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "hemiola/io/test_files.h"
+#include "hemiola/io/files_for_test.h"
 #include "hemiola/runtime/node/node_setup.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/storage/checkpoint_for_test.h"

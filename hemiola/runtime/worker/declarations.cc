@@ -6,6 +6,7 @@
 #include <cmath>
 #include <utility>
 
+#include "hemiola/average/graphs/graph_for_test.h"
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/core/random.h"
 #include "hemiola/io/file_name.h"

@@ -1,4 +1,4 @@
-#include "hemiola/sim/partition.h"
+#include "tests/swarm/link_cuts.h"
 
 #include <gtest/gtest.h>
 
