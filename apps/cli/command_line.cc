@@ -271,10 +271,6 @@ void add_simulation_options(CLI::App& app, Command& command, RawArguments& raw) 
   app.add_option("--cost-per-example", raw.cost,
                  "time to compute one example (default: as in the job's newest real run)")
       ->type_name("TIME");
-  app.footer(
-      "For a recorded run it ranks the schemes by their predicted throughput. It then takes "
-      "--nodes, --bandwidth, --latency and --slow-node, whose defaults come from the run, and "
-      "--json. sync.scheme=S adds a scheme to the ranking.");
 }
 
 void add_data(CLI::App& app, DataSetOptions& options) {
