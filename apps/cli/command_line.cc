@@ -425,7 +425,7 @@ void apply_simulation_options(Simulation& simulation, const RawArguments& raw) {
     simulation.restarts.push_back(node_at(text, "--restart"));
 }
 
-void require_size_for_each(const LaunchOptions& launching, size_t nodes) {
+void require_number_for_each_node(const LaunchOptions& launching, size_t nodes) {
   const size_t sizes = launching.micro_batches_at_once.size();
   if (sizes == 0 || (nodes > 0 && (sizes == 1 || sizes == nodes))) return;
   throw Error(
@@ -446,7 +446,7 @@ void apply_fleet_options(Command& command, const RawArguments& raw) {
   command.nodes_option = raw.nodes;
   const size_t machines = std::max<size_t>(std::set(std::from_range, launching.hosts).size(), 1);
   const size_t nodes = raw.nodes.value_or(std::max<size_t>(launching.hosts.size(), 1));
-  require_size_for_each(launching, (nodes + machines - 1) / machines);
+  require_number_for_each_node(launching, (nodes + machines - 1) / machines);
   if (!raw.started_by.empty()) launching.task = SchedulerTask{raw.started_by};
   if (launching.task || (raw.nodes == 0u && !launching.listen.empty())) launching.own_nodes = 0;
   if (raw.nodes ? raw.nodes != launching.own_nodes : !launching.hosts.empty()) {
@@ -639,7 +639,7 @@ Command for_joining_launcher(Command command) {
   }
   command.verb = Verb::join_launcher;
   command.joining.nodes = command.nodes.count;
-  require_size_for_each(command.launching, command.nodes.count);
+  require_number_for_each_node(command.launching, command.nodes.count);
   return command;
 }
 

@@ -12,9 +12,8 @@ namespace {
 // A node that always arrives last may never be measured.
 constexpr uint32_t kMostWarmUpSteps = 8;
 
-auto indices_of(MicroBatches of) {
+void require_valid(MicroBatches of) {
   require_well_formed(of.count > 0 && of.count <= kMostAtOnce && of.first < of.first + of.count);
-  return of.indices();
 }
 
 }  // namespace
@@ -149,7 +148,10 @@ void Coordinator::resume(Instant now, Outbox& out) {
       rows_->on_status(entry.first, entry.second.rows, open_.step - entry.second.open.step);
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(entry.first, std::move(report));
-    for (const MicroBatches of : entry.second.enqueued) enqueued_.insert_range(indices_of(of));
+    for (const MicroBatches of : entry.second.enqueued) {
+      require_valid(of);
+      enqueued_.insert_range(of.indices());
+    }
   }
   barrier_.open_step(open_.step);
   resume_planning(out);
@@ -198,7 +200,7 @@ void Coordinator::resume_planning(Outbox& out) {
 
 void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out) {
   require_well_formed(planner_.has_value());
-  warn_of_sizes(begun.most_at_once, out);
+  warn_of_several_at_once(begun.most_at_once, out);
   begun.wants_pause = begun.wants_pause || cluster_.wants_pause();
   if (sample_.work.kind != StepWork::Kind::local) {  // the warm start is over, if there was one
     sample_ = {options_.local_work, std::vector<NodeSpeed>(nodes_)};
@@ -228,7 +230,7 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
                     encode(StepsFailed{std::move(mismatch->why)}));
   }
   if (!arrival.is_step()) return planner_.value().on_arrival(node);
-  warn_of_sizes(arrival.most_at_once, out);
+  warn_of_several_at_once(arrival.most_at_once, out);
   scheduler_.set_most_at_once(node, arrival.most_at_once);
   // A step may end while the node still computes a micro-batch that another one has taken over.
   const Instant free_since = std::max(last_step_ended_, last_claims_[node]);
@@ -238,8 +240,8 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
   open_scheduler(now);
 }
 
-void Coordinator::warn_of_sizes(uint32_t most_at_once, Outbox& out) {
-  if (most_at_once == 1 || std::exchange(memory_.has_warned_of_sizes, true)) return;
+void Coordinator::warn_of_several_at_once(uint32_t most_at_once, Outbox& out) {
+  if (most_at_once == 1 || std::exchange(memory_.has_warned_of_several_at_once, true)) return;
   out.log(Level::warning,
           "with several micro-batches at once, dropout masks depend on the machine, and so does a "
           "loss that compares the examples of a batch, adds them up, or is a mean over tokens "
@@ -258,6 +260,7 @@ void Coordinator::open_scheduler(Instant now) {
 }
 
 void Coordinator::on_claim(NodeId node, Claim claim, Instant now, Outbox& out) {
+  require_valid(claim.of);
   last_claims_[node] = now;
   claim.accepted = !second_opinions_.is_suspect(node) && scheduler_.claim(node, claim, now);
   if (claim.ends_lease) return;
@@ -271,10 +274,16 @@ void Coordinator::add_report(NodeId sender, MicroBatchReport report) {
   const size_t tensors = options_.tensors.size();
   require_well_formed(report.largest.size() == tensors || (report.largest.size() == tensors + 1 &&
                                                            report.largest.back() == kNotFinite));
-  for (const uint32_t index : indices_of(report.of)) {
+  const MicroBatches of = report.of;
+  require_valid(of);
+  require_well_formed(!barrier_.position() || of.last() < barrier_.position()->micro_batches);
+  const bool is_negative_control = options_.tuning.sabotage != Sabotage::none;
+  for (const uint32_t index : of.indices()) {
+    require_well_formed(!reports_.contains(index) || is_negative_control);
     enqueued_.erase(index);
-    reports_[index] = {std::exchange(report, {.of = {index + 1, 0}}), sender};
+    reports_[index] = {{.of = {index, 0}}, sender};
   }
+  reports_[of.first] = {std::move(report), sender};
 }
 
 bool Coordinator::is_audit_due(Instant now) const {
@@ -409,7 +418,7 @@ StepOutcome Coordinator::outcome_of_reports() const {
                       .had_late_members = barrier_.has_late_members()};
   StepTotals& totals = outcome.totals;
   for (const auto& [index, report] : reports_) {
-    if (report.of.count == 0) continue;
+    if (report.is_in_earlier_one()) continue;
     totals.examples += report.examples;
     totals.weight += report.weight;
     totals.values.resize(std::max(totals.values.size(), report.values.size()));
@@ -454,7 +463,7 @@ void Coordinator::begin_sum(StepOutcome outcome, Instant now, Outbox& out) {
   RowAuthors authors{{}, outcome.totals.weight};
   double row_bytes = 0;
   for (const auto& [index, report] : reports_) {
-    authors.nodes.push_back(report.of.count > 0 ? report.sender : RowAuthors::kInEarlierOne);
+    authors.nodes.push_back(report.is_in_earlier_one() ? RowAuthors::kInEarlierOne : report.sender);
     row_bytes += static_cast<double>(report.row_bytes);
   }
   if (rows_) send_to_all(Kind::row_authors, encode(authors), out);

@@ -58,7 +58,7 @@ class Coordinator {
   std::vector<double> micro_batch_seconds() const;  // by node; 0 if unknown
   void on_local_step(NodeId node, LocalStepBegun begun, Instant now, Outbox& out);
   void on_arrival(NodeId node, const Arrival& arrival, Instant now, Outbox& out);
-  void warn_of_sizes(uint32_t most_at_once, Outbox& out);
+  void warn_of_several_at_once(uint32_t most_at_once, Outbox& out);
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
   void add_report(NodeId sender, MicroBatchReport report);
   void on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out);
@@ -121,11 +121,10 @@ class Coordinator {
   Instant step_began_;  // later by the waits that count as a pause already
   OpenStep open_;
   std::optional<Audit> audit_;
-  std::set<NodeId> idle_after_audit_;  // the others had begun the step before it
-  // By micro-batch. Of several that were computed at once, all but the first have an empty one.
-  std::map<uint32_t, SentReport> reports_;
-  std::set<uint32_t> enqueued_;         // further ones in sums, according to the statuses
-  std::optional<StepOutcome> outcome_;  // set during the all-reduce
+  std::set<NodeId> idle_after_audit_;       // the others had begun the step before it
+  std::map<uint32_t, SentReport> reports_;  // by micro-batch
+  std::set<uint32_t> enqueued_;             // further ones in sums, according to the statuses
+  std::optional<StepOutcome> outcome_;      // set during the all-reduce
   uint32_t nodes_with_result_ = 0;
 };
 

@@ -4,6 +4,8 @@
 // it leases several at once. A node that runs ahead of its device gets its whole share. The claim
 // of the last one only asks for more work.
 //
+// Micro-batches that are computed at once count as one here.
+//
 // If the leader revokes the lease, the node gives back the micro-batches that it has not begun. The
 // event loop does this, so a stalled program does not hold up the step.
 #pragma once

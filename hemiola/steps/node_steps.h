@@ -38,7 +38,7 @@ struct Enqueued {
 // What a Coordinator leaves to the next one on the same node.
 struct LeadersMemory {
   Duration usual_step;  // from the first arrival to the commit
-  bool has_warned_of_sizes = false;
+  bool has_warned_of_several_at_once = false;
 };
 
 struct NodeSteps {

@@ -20,7 +20,7 @@ enum class Sabotage : uint8_t {
   accepts_duplicates,  // a micro-batch that was computed twice is added twice
   // After a membership change, a node does not report the micro-batches that it has added.
   forgets_added,
-  reports_first_of_several,  // after one, it reports only the first of those that it took at once
+  reports_first_of_several,  // or only the first of those that it has computed at once
   commits_early,        // a step counts as complete as soon as one node has the all-reduce's result
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after a membership change, local steps are planned a second time

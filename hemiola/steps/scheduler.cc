@@ -142,7 +142,7 @@ bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now
     node.is_idle = step == step_;
     node.may_have_old_task = false;
     if (task.is_lease) return true;
-    may_be_unassigned = task.is_in_shares;
+    may_be_unassigned = task.is_shared;
   }
   if (step != step_ || uint64_t{of.first} + of.count > accepted_.size()) return false;
   if (std::ranges::any_of(of.indices(), [this](uint32_t index) { return accepted_[index]; })) {
@@ -162,7 +162,7 @@ void MicroBatchScheduler::put_back(Node& node, MicroBatches micro_batches) {
     const auto has_it = [&](const Node& other) {
       const auto& task = other.task;
       return std::ranges::contains(other.share, index) ||
-             (task && task->step == step_ && !task->is_in_shares && task->last.contains(index));
+             (task && task->step == step_ && !task->is_shared && task->last.contains(index));
     };
     if (accepted_[index] || std::ranges::any_of(nodes_, has_it)) continue;
     node.share.push_front(index);
@@ -327,7 +327,7 @@ void MicroBatchScheduler::measure_idle_nodes(Instant now, Decisions& decisions) 
   for (Node& node : nodes_) {
     if (!is_unused(node) || !node.speed.is_due(step, slow_nodes, now)) continue;
     assign_task(node, {{static_cast<uint32_t>(accepted_.rend() - last - 1)}}, now, decisions);
-    node.task->is_in_shares = true;
+    node.task->is_shared = true;
   }
 }
 
@@ -351,13 +351,12 @@ bool MicroBatchScheduler::put_back_late_task(Instant now, Decisions& decisions) 
   for (const Node& node : nodes_) helpers += node.is_idle * seconds_of(*fastest) / seconds_of(node);
   for (Node& node : nodes_) {
     Task* const task = node.task ? &*node.task : nullptr;
-    if (!task || task->step != step_ || task->last.count == 1 || task->is_lease ||
-        task->is_in_shares)
+    if (!task || task->step != step_ || task->last.count == 1 || task->is_lease || task->is_shared)
       continue;
     const Duration needed =
         time_worth_helping(*fastest, static_cast<size_t>(std::ceil(task->last.count / helpers)));
     if (time_left(node, now) > needed) {
-      task->is_in_shares = true;
+      task->is_shared = true;
       put_back(node, task->last);
       return true;
     }
@@ -406,7 +405,7 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   std::map<uint32_t, Forecast> forecasts;  // by micro-batch, for the best of the nodes that have it
   for (const Node& node : nodes_) {
     if (!node.task || node.task->step != step_ || node.task->last.count > 1 ||
-        accepted_[node.task->last.first])
+        node.task->is_shared || accepted_[node.task->last.first])
       continue;
     const Forecast own{time_left(node, now), expected_finish(node) + needed + nanoseconds(1)};
     Forecast& best = forecasts.try_emplace(node.task->last.first, own).first->second;
@@ -427,8 +426,13 @@ void MicroBatchScheduler::assign_task(Node& node, Assignment assignment, Instant
                                       Decisions& decisions) {
   node.is_idle = false;
   node.has_had_work = true;
-  node.task = {step_, assignment.last,    now, now, assignment.leased, assignment.last.count,
-               0,     assignment.is_lease};
+  node.task = {.step = step_,
+               .last = assignment.last,
+               .assigned_at = now,
+               .since = now,
+               .leased = assignment.leased,
+               .unfinished = assignment.last.count,
+               .is_lease = assignment.is_lease};
   const auto withhold = [this](MicroBatches micro_batches) {
     for (const uint32_t index : micro_batches.indices()) accepted_[index] = true;
   };

@@ -51,7 +51,7 @@ class MicroBatchScheduler {
   // Returns true if the step is open and no other node has claimed or leased any of them.
   bool claim(NodeId node, const Claim& claim, Instant now);
   void on_report(NodeId node, MicroBatches of, Instant now);
-  // The node has answered a revocation, and gives up the last `count` of its micro-batches.
+  // The node has answered a revocation, and gives up the last `count` MicroBatches of its task.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
   struct Decisions {
@@ -73,11 +73,11 @@ class MicroBatchScheduler {
     Instant assigned_at;
     Instant since;  // when the first unfinished micro-batch began, as far as that is known
     std::vector<MicroBatches> leased;
-    uint32_t unfinished = 0;    // micro-batches
-    size_t finished = 0;        // of `leased`
-    bool is_lease = false;      // no other node gets any of them, nor `last`
-    bool is_revoked = false;    // the lease was revoked, and the node has not answered yet
-    bool is_in_shares = false;  // `last` may also be in the nodes' shares
+    uint32_t unfinished = 0;  // micro-batches
+    size_t finished = 0;      // of `leased`
+    bool is_lease = false;    // no other node gets any of them, nor `last`
+    bool is_revoked = false;  // the lease was revoked, and the node has not answered yet
+    bool is_shared = false;   // other nodes may be given `last` too
   };
   struct Node {
     bool is_idle = false;

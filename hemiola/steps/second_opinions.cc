@@ -67,15 +67,16 @@ std::optional<NodeId> SecondOpinions::witness_for(NodeId sender,
 
 void SecondOpinions::on_answer(NodeId node, AuditAnswer answer, Outbox& out) {
   require_well_formed(doubt_ && node == (doubt_->of_witness ? doubt_->sender : doubt_->witness));
+  if (!doubt_->is_shared_by(answer) && doubt_->index < doubt_->of.last())
+    return out.send(node, Kind::audit_request, encode(AuditRequest{++doubt_->index}));
   if (doubt_->of_witness) return judge_sender(answer, out);
   doubt_->is_dispelled = doubt_->is_shared_by(answer);
   const bool was_scale_too_high =
       doubt_->is_dispelled && answer.expects_overflow && doubt_->reported == kNotFinite;
   if (was_scale_too_high) strikes_.clear();
   if (doubt_->is_dispelled) return;
-  if (doubt_->index < doubt_->of.last())
-    return out.send(node, Kind::audit_request, encode(AuditRequest{++doubt_->index}));
   doubt_->of_witness = std::move(answer.digest);
+  doubt_->index = doubt_->of.first;
   out.send(doubt_->sender, Kind::audit_request, encode(AuditRequest{doubt_->index}));
 }
 

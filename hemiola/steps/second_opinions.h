@@ -25,6 +25,8 @@ namespace hemiola::steps {
 
 struct SentReport : MicroBatchReport {
   NodeId sender;
+
+  bool is_in_earlier_one() const { return of.count == 0; }  // with which it was computed at once
 };
 
 class SecondOpinions {

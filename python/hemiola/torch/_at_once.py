@@ -3,9 +3,9 @@
 import os
 import traceback
 import warnings
-from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 from torch.nn.modules.batchnorm import _BatchNorm, _NormBase
@@ -13,7 +13,10 @@ from torch.nn.modules.batchnorm import _BatchNorm, _NormBase
 from .._core import Error
 from ._data.sample import hash_of_batch
 
-_OPTION = "--micro-batches-at-once"
+if TYPE_CHECKING:
+    from ._exact_loader import PassData
+
+OPTION = "--micro-batches-at-once"
 
 
 def is_lack_of_memory(error: BaseException) -> bool:
@@ -21,13 +24,14 @@ def is_lack_of_memory(error: BaseException) -> bool:
         words in str(error) for words in ("out of memory", "can't allocate memory"))
 
 
-class AtOnce:
+class AtOnceLimit:
     """The agent passes the size, whether to refuse it, and a file for the node's next process."""
 
     def __init__(self, model: torch.nn.Module) -> None:
         size, reaction, note = (os.environ.get("HEMIOLA_AT_ONCE") or "1 warn ").split(" ", 2)
         self._note, self._refuses = Path(note), reaction == "refuse"
-        self.most = int(self._note.read_text() if self._note.is_file() else size)
+        self.most = int((self._note.is_file() and self._note.read_text()) or size)
+        # InstanceNorm treats each example by itself, apart from its running statistics.
         self._norms = {name: module for name, module in model.named_modules()
                        if isinstance(module, _BatchNorm)
                        or (isinstance(module, _NormBase) and module.track_running_stats)}
@@ -37,10 +41,10 @@ class AtOnce:
 
     def give_up(self, obstacle: str, remedy: str) -> None:
         if self.most > 1 and self._refuses and self._steps <= 1:
-            raise Error(f"{_OPTION} cannot be used, because {obstacle}; leave it out, or {remedy}")
+            raise Error(f"{OPTION} cannot be used, because {obstacle}; leave it out, or {remedy}")
         if self.most > 1:
             warnings.warn(f"this node takes one micro-batch at a time, because {obstacle}; to use "
-                          f"{_OPTION}, {remedy}", stacklevel=1)
+                          f"{OPTION}, {remedy}", stacklevel=1)
         self.most = 1
 
     def training_norm(self) -> str | None:
@@ -53,9 +57,12 @@ class AtOnce:
             self.give_up(f"the layer '{name}' computes statistics over each batch",
                          "put such layers into eval mode")
 
-    def check_collation(self, load: Callable[[int, int], Any]) -> None:
-        """`load` takes an index and a count. A collate_fn may be written for only one size."""
-        if self.most == 1 or self._has_checked_collation:
+    def check_collation(self, data: PassData, step: int) -> None:
+        """A collate_fn may be written for only one size."""
+        def load(index: int, count: int) -> Any:
+            return data.get(step, index, count, list)
+
+        if self.most == 1 or self._has_checked_collation or data.micro_batch_count(step) < 2:
             return
         self._has_checked_collation = True
         first, second = hash_of_batch(load(0, 1)), hash_of_batch(load(1, 1))
@@ -82,6 +89,7 @@ class AtOnce:
             return None
         traceback.clear_frames(error.__traceback__)  # they hold the activations
         earlier, self.most = self.most, max(self._largest_that_fitted // 2, 1)
-        self._note.write_text(str(self.most))
+        with suppress(OSError):  # the next process then fails like this one
+            self._note.write_text(str(self.most))
         return (f"out of memory with up to {earlier} micro-batches at once, so this node takes "
-                f"{self.most} from now on; choose a lower {_OPTION} for it")
+                f"{self.most} from now on; choose a lower {OPTION} for it")

@@ -3,7 +3,6 @@
 import warnings
 from collections.abc import Callable, Generator, Iterator, Sized
 from contextlib import closing
-from functools import partial
 from typing import Any, Protocol
 
 import torch
@@ -224,17 +223,15 @@ class ExactStep(Step):
         return self._data.micro_batch_count(self._in_pass)
 
     def _most_at_once(self) -> int:
-        at_once, data, step = self._stepper.at_once, self._data, self._in_pass
-        at_once.begin_step()
-        if at_once.most == 1 or len(self) == 1:
-            return at_once.most
-        if self._weighs_equally and len({len(data.micro_batch(step, index))
-                                         for index in range(len(self))}) > 1:
+        limit, data, step = self._stepper.at_once_limit, self._data, self._in_pass
+        limit.begin_step()
+        if limit.most > 1 and self._weighs_equally and len(
+                {len(data.micro_batch(step, index)) for index in range(len(self))}) > 1:
             if not data.is_last(step):
-                at_once.give_up("the batches have unequal sizes", "give them a fixed batch_size")
+                limit.give_up("the batches have unequal sizes", "give them a fixed batch_size")
             return 1
-        at_once.check_collation(partial(data.load, step))
-        return at_once.most
+        limit.check_collation(data, step)
+        return limit.most
 
     def _micro_batches(self) -> Iterator[Any]:
         stepper, data, count, most = self._stepper, self._data, len(self), self._most_at_once()
@@ -242,7 +239,7 @@ class ExactStep(Step):
         with closing(stepper.engine.micro_batches(count, most)) as indices:
             for index in indices:
                 self.at_once = at_once = stepper.engine.at_once if most > 1 else 1
-                stepper.at_once.note_computing(at_once)
+                stepper.at_once_limit.note_computing(at_once)
                 batch = data.get(self._in_pass, index, at_once, stepper.engine.upcoming)
                 examples = len(data.micro_batch(self._in_pass, index, at_once))
                 self.micro_batch, self._weight, self._values = index, examples, []

@@ -76,14 +76,14 @@ class ExactRun(Run):
             self._stepper = Stepper(training_state, self._gradients, engine, self._sums, replica,
                                     rows, own_time)
             if precision == "fixed64" and self._has_deterministic_kernels() and not replica:
-                self._stepper.at_once.give_up("the job promises equal bits", (
+                self._stepper.at_once_limit.give_up("the job promises equal bits", (
                     "give up that promise: with `compress` it ends only on a GPU without "
                     "deterministic algorithms" if engine.compressed_bits else
                     "give up that promise with `hemiola run sync.precision=float32`"))
         except BaseException as error:
             self._engine.close(error)
             raise
-        self._engine.take_fewer = self._stepper.at_once.take_fewer
+        self._engine.take_fewer = self._stepper.at_once_limit.take_fewer
         self._check_every = check_every
         self._listed = [self._keep(f"torch_state_{number}", SmallState(thing))
                         for number, thing in enumerate(objects)]
@@ -149,8 +149,8 @@ class ExactRun(Run):
                  first_pass: Callable[[], PassData]) -> None:
         if self._engine.call("admits_nodes") and not self._stepper.rows:
             with self._random_state.undoing_draws(devices_of(self.model)):
-                warm_up(self._stepper._state, self._gradients, self._stepper.at_once, compute,
-                        first_pass)
+                warm_up(self._stepper._state, self._gradients, self._stepper.at_once_limit,
+                        compute, first_pass)
 
     def _seed_of_draw(self) -> int:
         return int(torch.randint(2**62, ()))

@@ -14,7 +14,7 @@ from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from .._runtime.exact_steps import ExactSteps
-from ._at_once import AtOnce
+from ._at_once import AtOnceLimit
 from ._buffers import Place
 from ._data.sample import hash_of_batch
 from ._devices.summaries import Number, checked_weight
@@ -49,7 +49,7 @@ class Stepper:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
         # Nodes that have augmented a micro-batch differently need not get the same gradient.
         self.audited_input: int | None = None
-        self.at_once = AtOnce(state.model)
+        self.at_once_limit = AtOnceLimit(state.model)
         self.rows = rows  # if the model has embeddings
         self.leaks = LeakDetector(state.parameters.trainable, state.optimizers)
         self._state = state

@@ -13,7 +13,7 @@ from typing import Any
 import torch
 
 from .._core import Error
-from ._at_once import AtOnce, is_lack_of_memory
+from ._at_once import OPTION, AtOnceLimit, is_lack_of_memory
 from ._data.stream import NotCopyable
 from ._exact_loader import PassData
 from ._gradients import Gradients
@@ -21,20 +21,19 @@ from ._state import TrainingState
 from ._sums import make_room
 
 
-def warm_up(state: TrainingState, gradients: Gradients, at_once: AtOnce,
+def warm_up(state: TrainingState, gradients: Gradients, limit: AtOnceLimit,
             compute: Callable[[Any], object], first_pass: Callable[[], PassData]) -> None:
     """The caller restores the random generators."""
-    most = at_once.most if at_once.training_norm() is None else 1
     try:
-        return _warm_up(state, gradients, most, compute, first_pass)
+        return _warm_up(state, gradients, limit, compute, first_pass)
     except Exception as error:
-        if most == 1 or not (text := at_once.take_fewer(error)):
+        if not (text := limit.take_fewer(error)):
             raise
     warnings.warn(text, stacklevel=1)
-    _warm_up(state, gradients, 1, compute, first_pass)
+    _warm_up(state, gradients, limit, compute, first_pass)
 
 
-def _warm_up(state: TrainingState, gradients: Gradients, most_at_once: int,
+def _warm_up(state: TrainingState, gradients: Gradients, limit: AtOnceLimit,
              compute: Callable[[Any], object], first_pass: Callable[[], PassData]) -> None:
     try:
         data = first_pass()
@@ -46,7 +45,8 @@ def _warm_up(state: TrainingState, gradients: Gradients, most_at_once: int,
     state.buffers.remember()
     try:
         with closing(data):
-            for batch in _micro_batches(data, most_at_once):
+            limit.check_collation(data, 0)
+            for batch in _micro_batches(data, limit.most if limit.training_norm() is None else 1):
                 compute(batch)
                 gradients.clear()
     finally:
@@ -63,7 +63,7 @@ def tolerating_errors() -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        if is_lack_of_memory(error):
+        if is_lack_of_memory(error) or OPTION in str(error):  # the latter is a refusal
             raise
         _warn_of_cold_start(error)
 
