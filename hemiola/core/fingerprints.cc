@@ -14,10 +14,9 @@ namespace {
 bool match(const Fingerprint& a, const Fingerprint& b) {
   if (std::isinf(a.tolerance) || std::isinf(b.tolerance)) return true;
   if (a.hash != b.hash || a.values.size() != b.values.size()) return false;
-  double distance = 0;
-  for (size_t i = 0; i < a.values.size(); ++i)
-    distance = std::hypot(distance, a.values[i] - b.values[i]);
-  return distance <= std::max(a.tolerance, b.tolerance);
+  double squares = 0;
+  for (size_t i = 0; i < a.values.size(); ++i) squares += std::pow(a.values[i] - b.values[i], 2);
+  return std::sqrt(squares) <= std::max(a.tolerance, b.tolerance);
 }
 
 const char* likely_cause(Fingerprint::Kind kind) {

@@ -48,7 +48,7 @@ void Audit::add_other_micro_batch() {
   for (const auto& [node, digest] : digests) {
     ResultDigest& all = of_others_[node];
     all.hash = mix(all.hash, digest.hash);
-    all.least_norm = std::hypot(all.least_norm, digest.least_norm);
+    all.least_norm = std::sqrt(std::pow(all.least_norm, 2) + std::pow(digest.least_norm, 2));
     all.sketch.insert(all.sketch.end(), digest.sketch.begin(), digest.sketch.end());
   }
 }

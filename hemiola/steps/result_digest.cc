@@ -80,9 +80,9 @@ Exponent largest_of_gradient(std::span<const Exponent> largest,
 void set_least_norm(AuditAnswer& answer, Exponent first, std::span<const SummedTensor> tensors) {
   const Exponent own = largest_of_gradient(answer.largest, tensors);
   if (!has_sum(own) || own == kAllZero || !answer.digest.is_finite()) return;
-  double norm = 0;
-  for (const double value : answer.digest.sketch) norm = std::hypot(norm, value);
-  answer.digest.least_norm = std::ldexp(norm, first - own) / 16;
+  double squares = 0;
+  for (const double value : answer.digest.sketch) squares += value * value;
+  answer.digest.least_norm = std::ldexp(std::sqrt(squares), first - own) / 16;
 }
 
 AuditAnswer answer_for(const Contribution& contribution, std::span<const SummedTensor> tensors,

@@ -77,15 +77,29 @@ def gpus_per_node(words):
     return max(1, int(given[-1])) if given and given[-1].isdecimal() else 1
 
 
+def visible_gpus():
+    """PyTorch knows all makers' devices, but only the script's environment need have it."""
+    try:
+        from torch import accelerator
+        return accelerator.device_count() if accelerator.is_available() else 0
+    except ImportError:
+        import contextlib
+        import ctypes
+        count = ctypes.c_int(0)
+        with contextlib.suppress(OSError):
+            driver = ctypes.CDLL("libcuda.so.1")
+            if driver.cuInit(0) == 0:
+                driver.cuDeviceGetCount(ctypes.byref(count))
+        return count.value
+
+
 def gpu_count(words):
-    from ._base.optional import import_optional
     if has_option(words, "--hosts", "--on"):
         raise ValueError("-n gpu counts the GPUs of this machine only; for several machines, give "
                          "the total number of their GPUs")
-    accelerator = import_optional("torch", "-n gpu").accelerator
-    if not accelerator.is_available():
-        raise ValueError("-n gpu: PyTorch sees no GPU or other accelerator; give a number of nodes")
-    return max(1, accelerator.device_count() // (tasks_sharing_gpus() * gpus_per_node(words)))
+    if not (gpus := visible_gpus()):
+        raise ValueError("-n gpu finds no GPU or other accelerator; give a number of nodes")
+    return max(1, gpus // (tasks_sharing_gpus() * gpus_per_node(words)))
 
 
 def with_gpu_count(words):

@@ -186,7 +186,15 @@ def test_a_node_sees_only_its_own_gpus_among_the_allowed_ones(options, allowed, 
     assert ("share the GPUs" in job.stderr) == (options == "-n 3 --gpus-per-node 2")
 
 
-def test_so_do_the_nodes_of_separate_agents(monkeypatch):
+def test_gpus_are_counted_without_pytorch_too():
+    command = ("import sys; sys.modules['torch'] = None; from hemiola.__main__ import main; "
+               "sys.exit(main())")
+    job = subprocess.run([sys.executable, "-c", command, "run", "-n", "gpu", *SHOW_GPUS], text=True,
+                         capture_output=True)
+    assert sorted(job.stdout.split()) == ["sees=0/0", "sees=1/0"]
+
+
+def test_the_nodes_of_separate_agents_see_different_gpus(monkeypatch):
     monkeypatch.setenv("HEMIOLA_TOKEN", secrets.token_hex())
     with subprocess.Popen([*COMMAND, "run", "--listen=127.0.0.1:0", "--min-nodes=2", *SHOW_GPUS],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE,

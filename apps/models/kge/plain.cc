@@ -44,10 +44,14 @@ void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k
   }
 }
 
+float modulus_of(double real, double imaginary) {
+  return static_cast<float>(std::sqrt(real * real + imaginary * imaginary));
+}
+
 float score_of(KgeMatch match, const float* q, const float* e, size_t k) {
   float sum = 0;
   if (match == KgeMatch::moduli) {
-    for (size_t c = 0; c < k / 2; ++c) sum += std::hypot(q[c] - e[c], q[k / 2 + c] - e[k / 2 + c]);
+    for (size_t c = 0; c < k / 2; ++c) sum += modulus_of(q[c] - e[c], q[k / 2 + c] - e[k / 2 + c]);
     return -sum;
   }
   for (size_t c = 0; c < k; ++c) {
@@ -87,7 +91,7 @@ void match_gradient(KgeMatch match, const float* q, const float* e, size_t k, fl
     if (match == KgeMatch::l1) length = std::abs(difference);
     if (match == KgeMatch::moduli) {
       const size_t other = c < k / 2 ? c + k / 2 : c - k / 2;
-      length = std::hypot(difference, q[other] - e[other]);
+      length = modulus_of(difference, q[other] - e[other]);
     }
     const float direction = length > 0 ? difference / length : 0;
     dq[c] -= w * direction;
@@ -196,7 +200,7 @@ void update(float* row, float* g, const KgeUpdate& step) {
   std::vector<float> modulus(n);
   for (size_t c = 0; c < n; ++c) {
     const size_t other = c < n / 2 ? c + n / 2 : c - n / 2;
-    modulus[c] = step.complex ? std::hypot(row[c], row[other]) : std::abs(row[c]);
+    modulus[c] = step.complex ? modulus_of(row[c], row[other]) : std::abs(row[c]);
   }
   float squares = 0;
   for (size_t c = 0; c < n; ++c) {
