@@ -38,8 +38,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [scripts/test.sh --all, scripts/test_oldest.sh, make asan, scripts/fuzz.sh 600,
-                  make swarm SECONDS=1800]
+        command:
+          - scripts/test.sh --all --shard 1
+          - scripts/test.sh --all --shard 2
+          - scripts/test.sh --all --shard 3
+          - scripts/test.sh --all --shard 4
+          - scripts/test.sh --all --shard 5
+          - scripts/test.sh --all --shard 6
+          - scripts/test.sh --all --shard 7
+          - scripts/test.sh --all --shard 8
+          - scripts/test_oldest.sh
+          - make asan
+          - scripts/fuzz.sh 600
+          - make swarm SECONDS=1800
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v5

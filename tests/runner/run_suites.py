@@ -13,7 +13,6 @@ import xml.etree.ElementTree as xml
 from collections import Counter
 from pathlib import Path
 
-from passed_suites import PassedSuites, hash_of_sources
 from tiers import ROOT, TIERS, Suite, TierError, read_suites
 
 PROCESSORS = len(os.sched_getaffinity(0))
@@ -22,6 +21,7 @@ PARALLEL = PROCESSORS + 2
 GROUP_LIMITS = {"": PARALLEL, "simulation": PROCESSORS, "torch": max(1, PROCESSORS // 2),
                 "browser": 1, "alone": 1}
 TIMEOUT_S = 5000  # against hangs
+SHARDS = 8  # of --all, so that none takes more than 40 minutes on two cores
 
 
 def output_of(*command):
@@ -41,6 +41,12 @@ def find_suites(named):
             raise TierError(f"{path}, named in tests/tiers.txt or as an argument, is no suite "
                             "such as build/table_test or tests/cli/runs_test.py")
     return [listed.get(path, Suite(path)) for path in dict.fromkeys(named or [*listed, *paths])]
+
+
+def shard_of(suites, number):
+    """Deals the suites out in turn, so that each shard gets its part of every group."""
+    dealt = {suite.path for suite in sorted(suites, key=lambda one: one.group)[number - 1::SHARDS]}
+    return [suite for suite in suites if suite.path in dealt]
 
 
 def build(suites, environment):
@@ -128,7 +134,7 @@ def may_start(group, running_groups):
     return len(running_groups) < PARALLEL and running_groups.count(group) < GROUP_LIMITS[group]
 
 
-def run(suites, tiers, folder, on_finish=lambda path, results: None):
+def run(suites, tiers, folder):
     waiting, running, results = list(suites), [], []
     try:
         while waiting or running:
@@ -139,21 +145,10 @@ def run(suites, tiers, folder, on_finish=lambda path, results: None):
             time.sleep(0.1)
             for execution in [other for other in running if other.is_over()]:
                 running.remove(execution)
-                found = execution.finish()
-                on_finish(execution.suite.path, found)
-                results += found
+                results += execution.finish()
     finally:
         for execution in running:
             execution.kill()
-    return results
-
-
-def continue_run(suites, tiers, folder, passed):
-    """Like run(), but a suite that has passed before an interruption keeps its results."""
-    results = [result for found in passed.results.values() for result in found]
-    results += run([suite for suite in suites if suite.path not in passed.results], tiers, folder,
-                   passed.add)
-    passed.forget()
     return results
 
 
@@ -161,10 +156,12 @@ def main():
     parser = argparse.ArgumentParser("scripts/test.sh", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--gate", action="store_true", help="what .ci/run adds to the quick tier")
-    choice.add_argument("--all", action="store_true",
-                        help="every test, with all seeds; continues an interrupted run")
+    choice.add_argument("--all", action="store_true", help="every test, with all seeds")
+    parser.add_argument("--shard", type=int, choices=range(1, SHARDS + 1), help="a part of --all")
     parser.add_argument("suites", nargs="*", help="such as build/table_test, to run only these")
     options = parser.parse_args()
+    if options.shard and (options.suites or not options.all):
+        parser.error("--shard is a part of --all")
     name = "gate" if options.gate else "all" if options.all or options.suites else "quick"
     tiers = TIERS if name == "all" else [name]
     folder = ROOT / "build/tests" / name
@@ -172,18 +169,18 @@ def main():
     folder.mkdir(parents=True)
 
     suites = [suite for suite in find_suites(options.suites) if suite.has_tests_in(tiers)]
+    if options.shard:
+        suites = shard_of(suites, options.shard)
     is_quick = name == "quick" or not any(suite.has_tests_in(TIERS[1:]) for suite in suites)
     environment = "quick" if is_quick else "all"
     print(f"building {len(suites)} test suites", flush=True)
-    sources = hash_of_sources(ROOT) if options.all and not options.suites else None
     build(suites, environment)
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or each process compiles PyTorch anew
     os.environ.update(PATH=f"{ROOT}/build/env/{environment}/bin:{os.environ['PATH']}",
                       PYTHONPATH=str(ROOT / "tests/runner"), OMP_NUM_THREADS="1")
     if options.all:
         os.environ["HEMIOLA_ALL_SEEDS"] = "1"
-    results = (continue_run(suites, tiers, folder, PassedSuites(ROOT, sources)) if sources
-               else run(suites, tiers, folder))
+    results = run(suites, tiers, folder)
 
     for outcome, test in sorted(results, reverse=True):
         if outcome != "passed":

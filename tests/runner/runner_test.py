@@ -1,13 +1,9 @@
 """No test drops out of its tier, and no failure out of the count, without notice."""
 
-import contextlib
-import os
 import re
-import sys
 
 import pytest
-import run_suites
-from run_suites import outcomes
+from run_suites import SHARDS, outcomes, shard_of
 from tiers import ROOT, TIERS, Suite, TierError, read_suites
 
 
@@ -34,71 +30,12 @@ def test_a_suite_fails_if_it_crashes_or_runs_nothing(tmp_path, report, exit_code
     assert [outcome for outcome, _ in outcomes(tmp_path / "report", exit_code)] == expected
 
 
-class Tree:
-    """A tree without .git and with the suites a, b and c, which run in this order."""
-
-    def __init__(self, root, monkeypatch):
-        self.root, self._patch = root, monkeypatch
-        (root / ".gitignore").write_text("build/\n*.pyc\n")
-        (root / "source").write_text("1")
-        monkeypatch.setattr(os, "environ", dict(os.environ))
-        monkeypatch.setattr(run_suites, "ROOT", root)
-        monkeypatch.setattr(run_suites, "build", lambda *_: None)
-        monkeypatch.setattr(run_suites, "find_suites", lambda named: [
-            Suite(path, "quick", "alone", {"other": "gate"}) for path in named or "abc"])
-
-    def test(self, *arguments, **scripts):
-        """Returns the suites that have started. Each first runs its script in a shell."""
-        started = []
-
-        def command_of(suite, tiers, report):
-            started.append(suite.path)
-            script = scripts.get(suite.path, "true")
-            if script == "interrupt":
-                raise KeyboardInterrupt
-            return ["sh", "-c", f"cd {self.root} && {script} && echo '<testcase/>' >{report}"]
-
-        self._patch.setattr(run_suites, "command_of", command_of)
-        self._patch.setattr(sys, "argv", ["test.sh", *arguments])
-        with contextlib.suppress(KeyboardInterrupt):
-            run_suites.main()
-        return "".join(started)
-
-
-@pytest.fixture
-def tree(tmp_path, monkeypatch):
-    return Tree(tmp_path, monkeypatch)
-
-
-def test_only_an_interrupted_run_of_all_tests_skips_the_suites_that_have_passed(tree, capsys):
-    assert tree.test("--all", a="false", c="interrupt") == "abc"
-    (tree.root / "ignored.pyc").touch()
-    assert tree.test() == tree.test("--gate") == tree.test("--all", *"abc") == "abc"
-    assert tree.test("--all", c="interrupt") == "ac"
-    capsys.readouterr()
-    assert tree.test("--all") == "c"
-    output = capsys.readouterr().out
-    assert re.findall(r"^earlier +(.*)", output, re.M) == ["b", "a"]
-    assert output.endswith("\n3 passed, 0 failed\n")
-    assert tree.test("--all") == "abc"
-
-
-@pytest.mark.parametrize("change", [
-    lambda root: (root / "source").write_text("2"),
-    lambda root: (root / "source").rename(root / "renamed"),
-    lambda root: (root / "untracked").touch(),
-    lambda root: (root / "build/hemiola").write_text("from another compiler"),
-    lambda root: os.environ.update(HEMIOLA_FIRST_SEED="-1")])
-def test_an_interrupted_run_begins_again_after_a_change(tree, change):
-    tree.test("--all", b="interrupt")
-    change(tree.root)
-    assert tree.test("--all") == "abc"
-
-
-def test_a_suite_that_has_passed_on_edited_sources_runs_again_when_the_edit_is_undone(tree):
-    tree.test("--all", b="touch edit", c="interrupt")
-    (tree.root / "edit").unlink()
-    assert tree.test("--all") == "bc"
+def test_every_suite_is_in_one_shard_and_the_weekly_workflow_runs_all_shards():
+    suites, numbers = list(read_suites().values()), range(1, SHARDS + 1)
+    assert (sorted(suite.path for number in numbers for suite in shard_of(suites, number))
+            == sorted(suite.path for suite in suites))
+    workflow = (ROOT / ".github/workflows/weekly.yml").read_text()
+    assert re.findall(r"test.sh --all --shard (\d+)", workflow) == list(map(str, numbers))
 
 
 def test_continuous_integration_begins_with_the_commands_of_the_readme():
