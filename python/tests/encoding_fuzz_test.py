@@ -7,7 +7,7 @@ import copy
 import json
 import os
 import random
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, namedtuple
 
 import numpy as np
 import pytest
@@ -22,7 +22,8 @@ SEED_COUNT = 100_000 if os.environ.get("HEMIOLA_ALL_SEEDS") else 5_000
 
 VALUES = [(1, None, "a"), {2.5}, frozenset({b"\xff"}), Counter("ab"), defaultdict(list, a=[True]),
           np.float32(1), np.arange(2), np.array(["ab"]), {"step": torch.ones(2)}, torch.empty(0, 2),
-          torch.eye(2).to_sparse(), torch.half, torch.device("cuda:1")]
+          torch.eye(2).to_sparse(), torch.half, torch.device("cuda:1"),
+          namedtuple("Pair", "a b")(1, 2)]
 TREES = [encoding.encode(value, "value") for value in VALUES]
 TREES += [{"on_device": ["cpu", encoding.encode(torch.ones(1), "value")]}]
 FILES = [pack(value) for value in VALUES]
@@ -35,7 +36,7 @@ CONSTANTS = [None, True, 0, 1, 2, -1, 2 ** 31, 2 ** 62, 10 ** 30, 0.5, float("na
 
 def is_plain(value):
     kind = type(value)
-    if kind in (list, tuple, set, frozenset):
+    if kind in (list, tuple, set, frozenset) or kind.__bases__ == (tuple,):
         return all(map(is_plain, value))
     if kind in (dict, Counter, defaultdict):
         factories = (bool, int, float, str, bytes, list, tuple, set, dict)

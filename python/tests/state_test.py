@@ -57,6 +57,12 @@ def test_order_rounding_and_restoring_make_no_difference():
         "s", state.decode(state.encode(make(0, reversed), "s"))))
 
 
+def test_a_named_tuple_keeps_its_fields():
+    best = collections.namedtuple("Best", "loss epoch")(0.5, 3)
+    restored = state.decode(state.encode({"best": best}, "s"))["best"]
+    assert restored == best and restored._replace(epoch=restored.epoch + 1) == (0.5, 4)
+
+
 def test_a_large_state_is_only_sampled():
     large = {"array": np.broadcast_to(1.0, 10**12), "list": [[[0.5] * 1000] * 1000] * 1000,
              "dict": dict.fromkeys(range(10**5), 0.5)}

@@ -10,7 +10,7 @@ import base64
 import json
 import re
 import sys
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, namedtuple
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
@@ -45,6 +45,8 @@ def encode(value: Any, path: str, tensors: dict[str, Any] | None = None) -> Any:
         return {"bytes": base64.b64encode(value).decode()}
     if isinstance(value, list | tuple):
         items = [encode(item, f"{path}.{number}", tensors) for number, item in enumerate(value)]
+        if isinstance(value, tuple) and hasattr(value, "_fields"):
+            return {"namedtuple": [list(value._fields), items]}
         return items if isinstance(value, list) else {"tuple": items}
     if isinstance(value, set | frozenset):
         items = sorted((encode(item, path) for item in value), key=json.dumps)
@@ -156,6 +158,13 @@ def _dict(pairs: Any) -> dict[Any, Any]:
     return dict(pairs)
 
 
+def _namedtuple(fields: list[str], items: list[Any]) -> tuple[Any, ...]:
+    """It has the fields, but not the class, whose name would let a sender choose code to run."""
+    if not (isinstance(fields, list) and isinstance(items, list) and len(fields) == len(items)):
+        raise damaged("a named tuple does not have a value for each field")
+    return namedtuple("Restored", fields, rename=True)(*items)  # type: ignore[misc]
+
+
 def _dtype(name: Any) -> Any:
     torch = _torch()
     dtype = vars(torch).get(name)  # getattr() would import some modules
@@ -213,6 +222,7 @@ _CONTENT_TYPES: dict[str, type] = {"bytes": str, "dtype": str, "device": str, "s
                                    "as_array": object}
 _DECODERS: dict[str, Callable[[Any], Any]] = {
     "bytes": base64.b64decode, "tuple": tuple, "set": set, "frozenset": frozenset, "dict": _dict,
+    "namedtuple": lambda parts: _namedtuple(*parts),
     "counter": lambda pairs: Counter(_dict(pairs)),
     "defaultdict": lambda fields: defaultdict(_FACTORIES[fields[0]], _dict(fields[1])),
     "array": lambda fields: _array(*fields),
