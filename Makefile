@@ -14,9 +14,10 @@ test-all:      # all tests
 demo:          # train knowledge-graph embeddings on WordNet
 	scripts/demo.sh
 
-picture: demo  # make the README's picture from the demo's report
+picture: demo  # the pictures of the README and of the demo's report
 	scripts/setup.sh --browser
-	scripts/python_env.sh all
+	scripts/wheel.sh all
+	build/env/all/bin/python bench/pytorch/picture.py docs/img/promise.svg
 	build/env/all/bin/python scripts/screenshot.py runs/demo/latest docs/img/report.png
 
 docs:          # the documentation site, in build/site

@@ -1,4 +1,4 @@
-"""Makes a picture of a run's report, such as the one in the README.
+"""Makes a picture of a run's report, such as the one in docs/guides/reports.md.
 
 usage: build/env/all/bin/python scripts/screenshot.py RUN OUT.png [--dark] [--whole] [--width N]
 
