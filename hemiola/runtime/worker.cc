@@ -74,8 +74,8 @@ void Worker::fail(const std::exception& error) {
   if (!slot.was_used()) return on_declared_(&error);
   try {
     // A change of the membership can discard the report, so it is sent in every generation.
-    // A lack of memory has not damaged the model, and this may be the last node that has it.
-    const bool saves = code_of(error) == ErrorCode::too_many_at_once;
+    // Within a step the model is intact, and this may be the last node that has it.
+    const bool saves = code_of(error) == ErrorCode::too_many_at_once && program.micro_batches() > 0;
     slot.until_done([&](WorkerGeneration& generation) { generation.fail(error); },
                     saves ? boundaries.save_alone : nullptr);
   } catch (const Error&) {  // the job is over

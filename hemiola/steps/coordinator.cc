@@ -242,10 +242,10 @@ void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Instant now, O
 
 void Coordinator::warn_of_several_at_once(uint32_t most_at_once, Outbox& out) {
   if (most_at_once == 1 || std::exchange(memory_.has_warned_of_several_at_once, true)) return;
-  out.log(Level::warning,
-          "with several micro-batches at once, dropout masks depend on the machine, and so does a "
-          "loss that compares the examples of a batch, adds them up, or is a mean over tokens "
-          "that neither step.weight() nor Trainer counts");
+  out.log(
+      Level::warning,
+      "with --micro-batches-at-once, dropout masks depend on the machine, and so does a loss that "
+      "compares the examples of a batch, weighs them unequally, or sees their padding");
 }
 
 void Coordinator::open_scheduler(Instant now) {

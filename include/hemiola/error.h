@@ -28,7 +28,8 @@ enum class ErrorCode : uint8_t {
   differs,           // this node has other code, data or results than the job; the others continue
   faulty,            // the other nodes have found that this one computes wrongly, and continue
   disputed,          // nodes differ in these ways, and no majority says which are right
-  too_many_at_once,  // its micro-batches did not fit into memory; its next process takes fewer
+  too_many_at_once,  // several micro-batches have failed, as for lack of memory; the next process
+                     // takes fewer
 };
 inline constexpr ErrorCode kLastErrorCode = ErrorCode::too_many_at_once;
 

@@ -1,8 +1,9 @@
 """Trains on padded texts of unequal lengths: at_once_program.py KIND [FAULT].
 
 With `kill`, node 2 is killed, and the others wait for its successor. With
-`memory`, a batch of more than three micro-batches does not fit from step 6 on. Each process notes
-the sizes of its batches, and at the end its weights and the logs.
+`memory`, a batch of more than three micro-batches does not fit from step 6 on, and with `update`
+the memory runs out after a step. `sum` and `noisy` change the loss. Each process notes the sizes of
+its batches, and at the end its weights and the logs.
 """
 
 import itertools
@@ -54,7 +55,10 @@ class Model(nn.Module):
         if FAULT == "memory" and micro_batches > 3 and steps_done >= 6:
             raise torch.OutOfMemoryError("planted")
         time.sleep(0.01)  # so that a node gains by taking several
-        return nn.functional.cross_entropy(self.layers(input_ids).mT, labels, reduction="none")
+        losses = nn.functional.cross_entropy(self.layers(input_ids).mT, labels, reduction="none")
+        if FAULT == "noisy":
+            return losses * torch.rand(len(labels), 1)
+        return losses * len(labels) / 16 if FAULT == "sum" else losses
 
     def forward(self, input_ids, labels, num_items_in_batch=None, **_):
         """The mean over the tokens if they are counted, and otherwise over the examples."""
@@ -69,6 +73,8 @@ def after_step(run):
     steps_done = run.steps_done
     if FAULT == "kill" and steps_done == 4 and os.environ["HEMIOLA_NODE"] == "2":
         kill_first_at("kill")
+    if FAULT == "update" and steps_done == 6:
+        raise torch.OutOfMemoryError("planted")
     if FAULT == "kill" and steps_done == 6:
         wait_for_join_requests(1)
 
@@ -158,6 +164,7 @@ def lightning():
             loss = model(**batch)["loss"]
             self.log("of_step", loss)
             self.log("of_epoch", loss, on_step=False, on_epoch=True)
+            self.log("with_size", loss, on_step=False, on_epoch=True, batch_size=MICRO_BATCH_SIZE)
             self.log("tokens", (batch["labels"] >= 0).sum().float(), reduce_fx="sum")
             return loss
 

@@ -58,7 +58,7 @@ def test_unequal_sizes_train_like_a_lone_process_through_a_kill_and_a_join(kind)
     assert (sizes[0], sizes[1], len(sizes[2])) == ([1], [2], 2) and 2 < max(sizes[2]) <= 8
     assert sizes_in_report() == [1, 2, 8]
     assert job.output.count("dropout masks depend on the machine") == 1
-    assert "differs" not in job.output
+    assert "differs" not in job.output and "changes what" not in job.output
 
 
 @pytest.mark.parametrize("kind", ["plain", "trainer", "lightning"])
@@ -76,10 +76,24 @@ def test_the_last_node_to_run_out_of_memory_loses_no_step(kind, sizes):
     job, results = results_of(kind, "memory", nodes=sizes.count(",") + 1,
                               options=[OPTION, sizes, FLOAT32, "--out=run"])
     assert_within_rounding(results, expected)
-    assert "out of memory with up to 8" in job.output
+    assert "8 micro-batches at once have failed" in job.output
+    assert "from the beginning" not in job.output
     if sizes == "8":  # it halves a size that has fitted
         assert largest_sizes() == {0: [8, 4, 1]}
         assert job.output.count("the job resumes from") == 2
+
+
+def test_a_lack_of_memory_in_the_update_saves_nothing():
+    job = Job(PROGRAM, "plain", "update", nodes=1, options=[OPTION, "8", FLOAT32])
+    assert job.wait() == 1
+    assert not job.events("checkpoint_saved") and "from now on" not in job.output
+
+
+@pytest.mark.parametrize("kind", ["trainer", "lightning"])
+@pytest.mark.parametrize("loss", ["sum", "noisy"])
+def test_a_loss_that_changes_with_the_size_is_named_and_one_that_is_only_noisy_is_not(kind, loss):
+    job, _ = results_of(kind, loss, nodes=1, options=[OPTION, "8", FLOAT32])
+    assert ("changes what this program learns" in job.output) == (loss == "sum")
 
 
 @pytest.fixture(autouse=True)
@@ -132,7 +146,7 @@ def test_a_node_that_was_given_too_much_for_its_gpu_recovers_by_itself(warms_up)
                 break
         """), nodes=2, options=[OPTION, "16", "--out=run"], env=on_fake_gpus())
     assert job.wait() == 0
-    assert job.output.count("out of memory with up to 16 micro-batches at once") >= 1
+    assert "at once have failed, so this node takes 1 from" in job.output
     assert sum(event["nodes_lost"] for event in job.events("nodes_changed")[-1:]) == (not warms_up)
     assert largest_sizes()[0] == [16] and largest_sizes()[1][-1] == 1
     assert sizes_in_report() == [16, 1]
@@ -149,7 +163,9 @@ SMALL_JOB = """
     collate = (lambda rows: torch.stack(rows[:2])) if case == "collation" else None
     for step in run.loader(torch.arange(16.0)[:, None], 16, 2, steps=10**6, collate_fn=collate):
         for x in step:
-            model(x).mean().backward()
+            if case == "inside":
+                model[1].train(step.number >= 3)
+            model(x.view(2, 1) if case == "shape" else x).mean().backward()
             note("sizes", [0, 0, len(x) // 2])
             step.record(len(sys.argv) > 2)
             time.sleep(0.01)
@@ -178,6 +194,37 @@ def test_statistics_that_are_trained_only_later_cost_no_work():
     assert job.wait() == 0
     assert [size for *_, size in notes("sizes")] == [4] * 6 + [1] * 32
     assert job.output.count("because the layer '1'") == 1
+
+
+@pytest.mark.parametrize("case, words", [("inside", "has begun to compute statistics"),
+                                         ("shape", "shape '[2, 1]' is invalid")])
+def test_what_shows_only_in_a_micro_batch_costs_one_restart(case, words):
+    job = small_job(case, OPTION, "4", FLOAT32)
+    assert job.wait() == 0
+    assert job.output.count("so this node takes 1 from now on") == 1 and words in job.output
+    assert [size for *_, size in notes("sizes")][-32:] == [1] * 32
+
+
+def test_a_file_that_the_data_set_opens_is_not_shared_by_the_loader_processes():
+    job = Job(write_script("""
+        import os, hemiola.torch, torch
+
+        class Numbers(torch.utils.data.Dataset):
+            def __len__(self):
+                return 16
+
+            def __getitem__(self, index):
+                assert os.getpid() != node
+                return torch.tensor([float(index)])
+
+        node, model = os.getpid(), torch.nn.Linear(1, 1)
+        run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+        for step in run.loader(Numbers(), 8, 1, num_workers=2):
+            for x in step:
+                assert len(x) == 4
+                model(x).mean().backward()
+        """), nodes=1, options=[OPTION, "4", FLOAT32])
+    assert job.wait() == 0
 
 
 def test_a_machine_that_joins_a_job_with_equal_bits_takes_one_at_a_time(monkeypatch):

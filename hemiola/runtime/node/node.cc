@@ -221,9 +221,10 @@ void Node::publish(const std::vector<standbys::Standing>& standings) {
 void Node::prepare_saving_alone(const JobOver& over) {
   // After other endings the job continues, has saved, or has a state that is not worth saving.
   const ErrorCode code = code_of(over);
-  const bool is_failure = code == ErrorCode::job_failed || code == ErrorCode::too_many_at_once;
+  // Nodes that take too many at once tend to fail together, and each expects the others to go on.
   const bool has_lost_nodes = code == ErrorCode::unavailable || code == ErrorCode::cut_off ||
-                              (is_failure && !over.node_only_failure);
+                              code == ErrorCode::too_many_at_once ||
+                              (code == ErrorCode::job_failed && !over.node_only_failure);
   if (!checkpoints_ || !declared().exact_steps() || declared().has_exact_tables()) return;
   Worker& worker = *workers_[0];
   const auto self = std::ranges::find(members_, self_, &Member::node);

@@ -5,7 +5,7 @@ gradients. After the step every node logs the result, even one that has computed
 """
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 import torch
@@ -64,6 +64,9 @@ def sum_and_weight(call: Call, batch: Any, at_once: int) -> tuple[Any, float]:
     weight: float = at_once if reduction == "mean" else 1
     if reduction == "mean" and description["on_epoch"]:
         weight = extract_batch_size(batch) if batch_size is None else float(batch_size)
+        if at_once > 1 and batch_size is not None:
+            with suppress(Exception):  # the module may have given the size of one micro-batch
+                weight *= at_once if extract_batch_size(batch) == weight * at_once else 1
     return float_or_double(value) * weight, weight
 
 

@@ -22,6 +22,7 @@ from .._frameworks.named_sums import StepMetrics
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, announce, check_train_loader, warm_up
 from .._runtime import place
+from ..torch._at_once import Loss
 from ..torch._devices.transfers import upload
 from ..torch._embeddings.modules import embeddings_in
 from ..torch._refusals import state_objects
@@ -237,11 +238,11 @@ class Strategy(SingleDeviceStrategy):
                 callback.disable()
                 self.run._engine.call("show_progress_bar", True)  # should it become the leader
 
-    def _compute_for_warm_up(self, batch: Any) -> None:
+    def _compute_for_warm_up(self, batch: Any) -> Loss:
         module = self.lightning_module
         takes_index = is_param_in_hook_signature(module.training_step, "batch_idx", min_args=2)
         with patch_attributes(module, _current_fx_name="training_step"):
-            self._forward_and_backward(batch, [0] if takes_index else [], 1)
+            return Loss(self._forward_and_backward(batch, [0] if takes_index else [], 1)[1])
 
     def _progress(self) -> list[Any]:
         return [_state.progress(self.lightning_module.trainer), self._values.known,

@@ -1,27 +1,29 @@
 """How many micro-batches this node computes as one (--micro-batches-at-once)."""
 
+import math
 import os
 import traceback
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, NamedTuple
 
 import torch
 from torch.nn.modules.batchnorm import _BatchNorm, _NormBase
 
 from .._core import Error
+from .._runtime.engine import describe
 from ._data.sample import hash_of_batch
-
-if TYPE_CHECKING:
-    from ._exact_loader import PassData
 
 OPTION = "--micro-batches-at-once"
 
 
-def is_lack_of_memory(error: BaseException) -> bool:
-    return isinstance(error, MemoryError | torch.OutOfMemoryError) or any(
-        words in str(error) for words in ("out of memory", "can't allocate memory"))
+class Loss(NamedTuple):
+    """What an adapter's warm-up returns. Without a weight, each micro-batch counts once."""
+
+    value: Any
+    weight: Any = None
 
 
 class AtOnceLimit:
@@ -37,7 +39,7 @@ class AtOnceLimit:
                        or (isinstance(module, _NormBase) and module.track_running_stats)}
         self._has_checked_collation = False
         self._steps = 0
-        self._largest = self._largest_that_fitted = 1
+        self._computing = self._largest = self._largest_that_fitted = 1
 
     def give_up(self, obstacle: str, remedy: str) -> None:
         if self.most > 1 and self._refuses and self._steps <= 1:
@@ -57,8 +59,8 @@ class AtOnceLimit:
             self.give_up(f"the layer '{name}' computes statistics over each batch",
                          "put such layers into eval mode")
 
-    def check_collation(self, data: PassData, step: int) -> None:
-        """A collate_fn may be written for only one size."""
+    def check_collation(self, data: Any, step: int) -> None:
+        """A collate_fn may be written for only one size. `data` is a PassData."""
         def load(index: int, count: int) -> Any:
             return data.get(step, index, count, list)
 
@@ -75,21 +77,49 @@ class AtOnceLimit:
         self.give_up(f"two micro-batches cannot be collated as one ({problem})",
                      "give the loader a batch_size, and a collate_fn for any number of examples")
 
-    def note_computing(self, count: int) -> None:
+    def compare_losses(self, compute: Callable[[int, int], object], count: int) -> None:
+        """`compute` takes an index and a count. Each loss is computed twice, to know its noise."""
+        def mean_loss(at_once: int) -> float:
+            total = weights = 0.0
+            for index in range(0, count, at_once):
+                loss = compute(index, at_once)
+                if not isinstance(loss, Loss) or loss.value is None:
+                    return math.nan
+                weights += (weight := at_once if loss.weight is None else float(loss.weight))
+                total += weight * float(loss.value.detach())
+            return total / weights if weights else math.nan
+
+        pairs = [(mean_loss(at_once), mean_loss(at_once)) for at_once in (1, count)]
+        apart, together = (sum(pair) / 2 for pair in pairs)
+        noise = sum(abs(first - second) for first, second in pairs)
+        if abs(together - apart) > 0.02 * abs(apart) + 4 * noise:
+            warnings.warn(f"{count} micro-batches have the mean loss {apart:.4g}, but as one batch "
+                          f"{together:.4g}, so {OPTION} changes what this program learns; leave it "
+                          "out unless you want that", stacklevel=1)
+
+    def begin_computing(self, count: int) -> None:
+        self._computing = count
         if self._steps > 1:  # the optimizer's state exists only from then on
             self._largest = max(self._largest, count)
+
+    def end_computing(self) -> None:
+        if self._computing > 1 and (name := self.training_norm()) is not None:
+            self._largest_that_fitted = 1
+            raise RuntimeError(f"the layer '{name}' has begun to compute statistics over a batch")
+        self._computing = 1
 
     def take_fewer(self, error: BaseException) -> str | None:
         """Returns what to tell the user if `error` may be due to the size, which is then lowered.
 
-        A second failure would cost another restart, so only a size that has fitted is halved.
+        Libraries have many names for a lack of memory, and a model may expect one size, so any
+        error counts. Another would cost another restart, so only a size that has fitted is halved.
         """
-        is_of_job = isinstance(error, Error | SystemExit)  # it may tell of another node
-        if self.most == 1 or is_of_job or not is_lack_of_memory(error):
+        failed, self._computing = self._computing, 1
+        if failed == 1 or isinstance(error, Error) or not isinstance(error, Exception):
             return None
-        traceback.clear_frames(error.__traceback__)  # they hold the activations
-        earlier, self.most = self.most, max(self._largest_that_fitted // 2, 1)
+        self.most = max(min(self._largest_that_fitted, failed) // 2, 1)
         with suppress(OSError):  # the next process then fails like this one
             self._note.write_text(str(self.most))
-        return (f"out of memory with up to {earlier} micro-batches at once, so this node takes "
-                f"{self.most} from now on; choose a lower {OPTION} for it")
+        traceback.clear_frames(error.__traceback__)  # they hold the activations
+        return (f"{failed} micro-batches at once have failed, so this node takes {self.most} from "
+                f"now on; if it has lacked memory, choose a lower {OPTION}: {describe(error)}")

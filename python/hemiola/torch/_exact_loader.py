@@ -239,7 +239,7 @@ class ExactStep(Step):
         with closing(stepper.engine.micro_batches(count, most)) as indices:
             for index in indices:
                 self.at_once = at_once = stepper.engine.at_once if most > 1 else 1
-                stepper.at_once_limit.note_computing(at_once)
+                stepper.at_once_limit.begin_computing(at_once)
                 batch = data.get(self._in_pass, index, at_once, stepper.engine.upcoming)
                 examples = len(data.micro_batch(self._in_pass, index, at_once))
                 self.micro_batch, self._weight, self._values = index, examples, []

@@ -147,7 +147,8 @@ class ExactRun(Run):
 
     def _warm_up(self, compute: Callable[[Any], object],
                  first_pass: Callable[[], PassData]) -> None:
-        if self._engine.call("admits_nodes") and not self._stepper.rows:
+        is_useful = self._engine.call("admits_nodes") or self._stepper.at_once_limit.most > 1
+        if is_useful and not self._stepper.rows:
             with self._random_state.undoing_draws(devices_of(self.model)):
                 warm_up(self._stepper._state, self._gradients, self._stepper.at_once_limit,
                         compute, first_pass)

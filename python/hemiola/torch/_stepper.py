@@ -115,6 +115,7 @@ class Stepper:
                    values: Sequence[Number]) -> None:
         with self._own_time.measuring("adding"):
             contribute = self._prepare(place, examples, weight, values)
+        self.at_once_limit.end_computing()
         contribute()
         self.audited_input = None
 

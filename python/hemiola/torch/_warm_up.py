@@ -8,15 +8,17 @@ import itertools
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from typing import Any
 
 import torch
 
 from .._core import Error
-from ._at_once import OPTION, AtOnceLimit, is_lack_of_memory
+from ._at_once import OPTION, AtOnceLimit
 from ._data.stream import NotCopyable
 from ._exact_loader import PassData
 from ._gradients import Gradients
+from ._seeds import derive_key, seed_generators
 from ._state import TrainingState
 from ._sums import make_room
 
@@ -40,15 +42,31 @@ def _warm_up(state: TrainingState, gradients: Gradients, limit: AtOnceLimit,
     except NotCopyable as error:
         _warn_of_cold_start(error)
         return
+    calls = itertools.count()
+
+    def compute_once(step: int, index: int, count: int) -> object:
+        limit.begin_computing(count)
+        batch = data.get(step, index, count, list)
+        seed_generators(derive_key("warm-up", next(calls)))
+        loss = compute(batch)
+        limit.begin_computing(1)
+        gradients.clear()
+        return loss
+
     hooks = [optimizer.register_step_pre_hook(_refuse_update) for optimizer in state.optimizers
              if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
     state.buffers.remember()
     try:
         with closing(data):
             limit.check_collation(data, 0)
-            for batch in _micro_batches(data, limit.most if limit.training_norm() is None else 1):
-                compute(batch)
-                gradients.clear()
+            most = limit.most if limit.training_norm() is None else 1
+            steps = itertools.takewhile(data.micro_batch_count, itertools.count())
+            places = ((step, at) for step in steps for at in range(data.micro_batch_count(step)))
+            # torch.compile() compiles again for the second shape that it sees. Audits take one.
+            for count, (step, at) in zip((1, most, max(most - 1, 1)), places):
+                compute_once(step, 0 if count > 1 else at, min(count, data.micro_batch_count(step)))
+            if (count := min(most, data.micro_batch_count(0))) > 1:
+                limit.compare_losses(partial(compute_once, 0), count)
     finally:
         for hook in hooks:
             hook.remove()
@@ -63,17 +81,11 @@ def tolerating_errors() -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        if is_lack_of_memory(error) or OPTION in str(error):  # the latter is a refusal
+        is_lack_of_memory = isinstance(error, MemoryError | torch.OutOfMemoryError) or any(
+            words in str(error) for words in ("out of memory", "can't allocate memory"))
+        if is_lack_of_memory or OPTION in str(error):  # the latter is a refusal
             raise
         _warn_of_cold_start(error)
-
-
-def _micro_batches(data: PassData, most_at_once: int) -> Iterator[Any]:
-    """Yields three, as torch.compile() compiles again for a second shape. Audits take only one."""
-    steps = itertools.takewhile(data.micro_batch_count, itertools.count())
-    places = ((step, index) for step in steps for index in range(data.micro_batch_count(step)))
-    for count, (step, index) in zip((most_at_once, 1, max(most_at_once - 1, 1)), places):
-        yield data.get(step, index, min(count, data.micro_batch_count(step) - index), list)
 
 
 def _refuse_update(*_: object) -> None:

@@ -38,6 +38,7 @@ from .._frameworks.named_sums import Term
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, announce, check_train_loader, warm_up
 from .._runtime import place
+from ..torch._at_once import Loss
 from ..torch._devices.transfers import float_or_double, is_asynchronous
 from ..torch._warm_up import tolerating_errors
 from ._best_weights import BestWeights
@@ -187,11 +188,16 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                     self.args.gradient_accumulation_steps, seed)
         return prepared
 
-    def _compute_for_warm_up(self, model: torch.nn.Module, inputs: Any) -> None:
+    def _compute_for_warm_up(self, model: torch.nn.Module, inputs: Any) -> Loss:
         labels = self._get_num_items_in_batch([inputs], self.args.device)
         with self._collectives.local():
-            self._subclass_metrics.capture(lambda: self.training_step(
+            loss, _ = self._subclass_metrics.capture(lambda: self.training_step(
                 model, inputs, labels if labels is None else labels.clamp(1)))
+        return Loss(loss, labels if self._weighs_by_labels else None)
+
+    @property
+    def _weighs_by_labels(self) -> bool:
+        return getattr(self, "loss_is_scaled_for_ga", None) is not False  # since release 5.19
 
     def _join(self) -> hemiola_torch.Run:
         options = {"seed": self.args.seed, "_like_gpus": place.like_gpus() or 1,
@@ -279,8 +285,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         # Trainer takes the mean over the labels of the whole batch if it can count them, and
         # otherwise the mean over the micro-batches.
         labels = self._get_num_items_in_batch([inputs], _device_of_labels(inputs, self.args.device))
-        is_unscaled = getattr(self, "loss_is_scaled_for_ga", None) is False  # since release 5.19
-        weight = float(step.at_once) if labels is None or is_unscaled else float_or_double(labels)
+        weight = (float_or_double(labels) if labels is not None and self._weighs_by_labels
+                  else float(step.at_once))
         labels = labels if labels is None else labels.clamp(1)
         if is_asynchronous(self.args.device):  # training_step() would wait for each upload
             inputs, labels = send_to_device(self._loop.pinned([inputs, labels]), self.args.device,
