@@ -60,13 +60,14 @@ def _warm_up(state: TrainingState, gradients: Gradients, limit: AtOnceLimit,
         with closing(data):
             limit.check_collation(data, 0)
             most = limit.most if limit.training_norm() is None else 1
+            # This comes first, because a stream cannot go back to step 0.
+            if (count := min(most, data.micro_batch_count(0))) > 1:
+                limit.compare_losses(partial(compute_once, 0), count)
             steps = itertools.takewhile(data.micro_batch_count, itertools.count())
             places = ((step, at) for step in steps for at in range(data.micro_batch_count(step)))
             # torch.compile() compiles again for the second shape that it sees. Audits take one.
             for count, (step, at) in zip((1, most, max(most - 1, 1)), places):
                 compute_once(step, 0 if count > 1 else at, min(count, data.micro_batch_count(step)))
-            if (count := min(most, data.micro_batch_count(0))) > 1:
-                limit.compare_losses(partial(compute_once, 0), count)
     finally:
         for hook in hooks:
             hook.remove()
