@@ -1,5 +1,5 @@
 # Common commands. Everything works without make as well: see CONTRIBUTING.md.
-.PHONY: all test test-all demo picture docs wheel bench bench-peers format tidy dev asan tsan
+.PHONY: all test test-all demo picture docs wheel bench format tidy dev asan tsan
 .PHONY: fuzz swarm sweeps clean
 
 all:           # the program, at build/hemiola
@@ -23,15 +23,12 @@ picture: demo  # the pictures of the README and of the demo's report
 docs:          # the documentation site, in build/site
 	scripts/docs.sh
 
-bench:         # the benchmarks that have budgets; needs an idle machine
-	scripts/setup.sh --dev && scripts/build.sh && python3 bench/compare.py
-	bench/time_limits.sh
+bench:         # the short benchmarks, or ARGS="tables --runs 3"; needs an idle machine and root
+	scripts/setup.sh --dev && scripts/build.sh && scripts/wheel.sh all
+	build/env/all/bin/python bench/run.py $(ARGS)
 
 wheel:         # for pip, in build/dist
 	scripts/wheel.sh
-
-bench-peers:   # the estimators compared with other libraries; ARGS="clicks -r 1"
-	scripts/bench_peers.sh $(ARGS)
 
 format:
 	git ls-files '*.h' '*.cc' | xargs clang-format-22 -i

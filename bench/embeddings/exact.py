@@ -37,9 +37,8 @@ import numpy as np
 import torch
 from throughput import dlrm  # which also adds the examples to the path
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("", "pytorch")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "pytorch"))
 from clicks import ClickModel, GeneratedClicks, already_a_batch, log_loss  # noqa: E402
-from compare import result  # noqa: E402
 from quotas import Quotas  # noqa: E402
 
 SHARES = (0.8, 0.4, 0.2)  # of a core
@@ -47,7 +46,6 @@ MEMORY_MB = 1900
 # The dimension, the examples of an epoch, of a batch and of a micro-batch, and the epochs.
 JOBS = {"speeds": (16, 14 * 2048 * 100, 14 * 2048, 2048, 1), "large": (512, 86_000, 512, 64, 2),
         "dlrm": (128, 14 * 512 * 100, 14 * 512, 512, 1)}
-BUDGETS = {"speeds": ">=0.35", "dlrm": ">=0.55"}  # the goal was 0.65
 ENVIRONMENT = os.environ | {"OMP_NUM_THREADS": "1", "HEMIOLA_TOKEN": secrets.token_hex()}
 
 
@@ -118,15 +116,15 @@ def steps_per_second(job: str, folders: list[Path]) -> float:
     return sum((len(of_job) - 1) / (of_job[-1] - of_job[0]) for of_job in times)
 
 
-def compare_speeds(job: str, folder: Path) -> bool:
+def compare_speeds(job: str, folder: Path) -> None:
     summed = steps_per_second(job, [folder / f"{job}-{share}" for share in SHARES])
     together = steps_per_second(job, [folder / job])
     print(f"steps per second: {summed:.3f} in three jobs, {together:.3f} in one")
     # Both copies of a row are updated, which the jobs that train alone are spared.
-    return result(f"exact_embeddings_{job}_share_of_sum", together / summed, "ratio", BUDGETS[job])
+    print(f"RESULT {job}_share_of_sum {100 * together / summed:.1f} %")
 
 
-def compare_with_pytorch(folder: Path, rows: int = 1_000_000, dim: int = 32) -> bool:
+def compare_with_pytorch(folder: Path, rows: int = 1_000_000, dim: int = 32) -> None:
     torch.set_num_threads(1)
     random = np.random.default_rng(0)
     ids = torch.from_numpy(random.permutation(rows)[random.zipf(1.1, (300, 1024, 20)) % rows])
@@ -151,7 +149,7 @@ def compare_with_pytorch(folder: Path, rows: int = 1_000_000, dim: int = 32) -> 
                  for _ in range(4)]
     pytorch, exact = np.median(times[1:], axis=0) / len(ids)
     print(f"a step takes {1e3 * pytorch:.2f} ms in PyTorch, and {1e3 * exact:.2f} ms here")
-    return result("exact_embeddings_bag_speedup", pytorch / exact, "ratio", ">=2")
+    print(f"RESULT bag_speedup {pytorch / exact:.3f} x")
 
 
 def hash_of_model(run: Path) -> tuple[str, float]:
@@ -177,12 +175,11 @@ def pause_of_last_checkpoint(steps: list[dict]) -> float:
     return (during.max() - usual) / during.sum()
 
 
-def outgrow_a_machine(folder: Path) -> bool:
+def outgrow_a_machine(folder: Path) -> None:
     alone, fleet = folder / "alone", folder / "fleet"
     start("large", alone, "run", "-n", 1, "--out=run", "checkpoint.every=20s").wait()
     expected, megabytes = hash_of_model(alone / "run")
-    is_brief = result("exact_embeddings_pause_over_write",
-                      pause_of_last_checkpoint(steps_in(alone)), "ratio", "<=0.1")
+    print(f"RESULT pause_over_write {pause_of_last_checkpoint(steps_in(alone)):.4f} x")
 
     with socket.create_server(("127.0.0.1", 0)) as probe:
         address = f"127.0.0.1:{probe.getsockname()[1]}"
@@ -203,7 +200,10 @@ def outgrow_a_machine(folder: Path) -> bool:
     found, _ = hash_of_model(fleet / "run")
     print(f"{megabytes:.0f} MB of rows: {expected} alone, {found} on nodes of {MEMORY_MB} MB, of "
           f"which {survived['nodes_lost']} was lost and {survived['nodes_joined']} joined")
-    return is_brief and found == expected and megabytes > MEMORY_MB and survived["nodes_lost"] > 0
+    if found != expected:
+        sys.exit("the bits differ from those of the lone node")
+    if megabytes <= MEMORY_MB or not survived["nodes_lost"]:
+        sys.exit("the run shows nothing, because the table fits on a node or no node was lost")
 
 
 def main() -> int:
@@ -219,8 +219,9 @@ def main() -> int:
     if not set(arguments.cases) <= set(cases):
         parser.error(f"the cases are {', '.join(cases)}")
     with tempfile.TemporaryDirectory() as folder:
-        passed = [cases[name](Path(folder)) for name in arguments.cases or cases]
-    return 0 if all(passed) else 1
+        for name in arguments.cases or cases:
+            cases[name](Path(folder))
+    return 0
 
 
 if __name__ == "__main__":

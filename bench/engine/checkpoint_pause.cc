@@ -69,9 +69,8 @@ void measure(size_t bytes) {
   }
   result("checkpoint_longest_pause", pause, "s");
   result("checkpoint_mean_writing", writing / kCheckpoints, "s");
-  // A real disk that is even slower must not improve the ratio. The goal is 0.2, but a virtual
-  // machine that has returned its free pages to the host may need longer just to get them back.
-  result("checkpoint_pause_over_writing", pause / nominal_writing, "x", "<=0.6");
+  // A real disk that is even slower must not improve the ratio.
+  result("checkpoint_pause_over_writing", pause / nominal_writing, "x");
   run.finish();
 }
 

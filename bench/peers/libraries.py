@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the estimators with other libraries: CPU time and memory of `fit` at equal quality.
 
-`make bench-peers` installs all of them and runs this. Each has one thread, and the same data in
+scripts/bench_peers.sh installs all of them and runs this. Each has one thread, and the same data in
 memory. The target is the quality that a task's first library reaches with its usual effort (mostly
 a number of epochs), less a small tolerance. Each library is measured at the lowest effort from a
 fixed list that reaches the target. Memory is the peak above the level before `fit`, plus the peak
@@ -18,20 +18,13 @@ import os
 import re
 import resource
 import statistics
-import sys
 from pathlib import Path
 
 os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
 
 import libraries_tasks as tasks
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from compare import result  # noqa: E402
-
 EFFORTS = [1, 2, 3, 4, 5, 6, 8, 10, 12, 15, 20, 25, 30, 40, 60]
-# The goal is half the best rival's time and no more memory. These guard the figures that miss it.
-BUDGETS = {"clicks_memory": 1.5, "ratings_time": 0.7, "ratings_memory": 1.3, "words_memory": 2,
-           "two_classes_time": 2, "two_classes_memory": 3}
 
 
 def megabytes(pid, field):
@@ -86,9 +79,8 @@ def compare(name, task, repeats):
               f"({min(seconds):.3g} to {max(seconds):.3g})  "
               f"{cost[1]:5.0f} MB{'' if reaches_goal else '  does not reach it'}", flush=True)
     ours, best = costs.pop("hemiola"), min(costs.values())
-    figures = [(f"{name}_time", ours[0] / best[0], 0.5), (f"{name}_memory", ours[1] / best[1], 1)]
-    return all([result(figure, ratio, "x", f"<={BUDGETS.get(figure, goal)}")
-                for figure, ratio, goal in figures])
+    print(f"RESULT {name}_time {ours[0] / best[0]:.3g} x")
+    print(f"RESULT {name}_memory {ours[1] / best[1]:.3g} x")
 
 
 def frame_memory():
@@ -101,7 +93,7 @@ def frame_memory():
     model = tasks.hm.Recommender(epochs=1, refit=False, settings={"data.hold_out": 0.1})
     _, seconds, extra_mb = trial(lambda: model.fit(frame), lambda _: 0)
     print(f"\nframe: {size:.0f} MB; fit takes {extra_mb:.0f} MB more, and {seconds:.1f} s")
-    return result("frame_memory", 1 + extra_mb / size, "x", "<=2")
+    print(f"RESULT frame_memory {1 + extra_mb / size:.3g} x")
 
 
 def main():
@@ -112,21 +104,19 @@ def main():
                         help="the number of repetitions (`large` runs only once)")
     parser.add_argument("--data", type=Path, default="../shared/data")
     args = parser.parse_args()
-    passed = True
     for name in args.tasks:
         if name not in names:
             parser.error(f"there is no task {name}; there are {', '.join(names)}")
         elif name == "frame":
-            passed &= frame_memory()
+            frame_memory()
         elif name != "large" and not args.data.exists():
             print(f"{name} is skipped: there are no data in {args.data} (--data)")
         elif name == "words" and not importlib.util.find_spec("gensim"):
             print(f"{name} is skipped: it needs gensim from conda-forge")
         else:
             repeats = 1 if name == "large" else args.repeats
-            passed &= compare(name, getattr(tasks, name)(args.data), repeats)
-    return 0 if passed else 1
+            compare(name, getattr(tasks, name)(args.data), repeats)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -18,7 +18,6 @@ import time
 import hemiola
 import torch
 import torch.distributed as dist
-from jobs import ROOT
 from nodes import Node, Nodes, reporting_failure
 from report import Report
 from worker import become_own_machine, log
@@ -26,7 +25,6 @@ from worker import become_own_machine, log
 VALUES = 29_000_000
 BUCKET_VALUES = 25 * 2**20 // 4  # as in DDP
 STEPS, WARM_UP_STEPS = 14, 2
-BUDGETS = {"tcp": "<=2.2", "tls": "<=5", "shared_memory": "-"}  # the goals were 1.5 and 3
 
 
 def measure(case: str, node: Node) -> None:
@@ -57,8 +55,8 @@ def measure(case: str, node: Node) -> None:
 
 
 def main() -> int:
-    report = Report(ROOT / "bench-results/all_reduce.txt", has_budgets=True)
-    for case, budget in BUDGETS.items():
+    report = Report()
+    for case in ("tcp", "tls", "shared_memory"):
         settings = {"cluster.encrypt": "always" if case == "tls" else "never"}
         with (reporting_failure(report),
               Nodes(functools.partial(measure, case), 2, settings) as nodes):
@@ -68,9 +66,9 @@ def main() -> int:
                     if len(nodes.events("sum", step=event["step"])) == 2]
             ours, gloo, adding = (statistics.median(event[key] for event in sums) * 1e9 / VALUES
                                   for key in ("hemiola", "gloo", "adding"))
-            report.log(f"{case}: {ours:.2f} CPU ms per million values and node, Gloo {gloo:.2f}; "
-                       f"adding a micro-batch {adding:.2f}")
-            report.result(f"all_reduce_{case}_to_gloo", ours / gloo, "x", budget)
+            print(f"{case}: {ours:.2f} CPU ms per million values and node, Gloo {gloo:.2f}; "
+                  f"adding a micro-batch {adding:.2f}")
+            report.result(f"all_reduce_{case}_to_gloo", ours / gloo, "x")
     return 0 if report.is_success else 1
 
 

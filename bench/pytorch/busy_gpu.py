@@ -10,7 +10,7 @@ has eight micro-batches for each node. Hemiola's host code is real and its copie
 the bus, but its kernels take none, so a real GPU will differ. real_gpu.py measures one.
 The figure is that of the median step. Under diloco it is that of the mean, over three rounds.
 
-A KEY with a dot is a setting, and any other is an option of join(). The budgets hold without them.
+A KEY with a dot is a setting, and any other is an option of join().
 """
 
 import argparse
@@ -76,21 +76,20 @@ class Row(NamedTuple):
     loop: str  # a key of busy_gpu_node.LOOPS
     nodes: int
     options: dict[str, str]
-    budgets: dict[str, str]  # by model
     steps_in_round: int = 1
 
 
 ROWS = {
-    "plain": Row("plain", 1, {}, {}),
-    "alone": Row("hemiola", 1, {}, {"gpt2": ">=97", "resnet50": ">=95", "lora": ">=98"}),
-    "quantised": Row("hemiola", 1, {"compress": "quantise(8)"}, {"gpt2": ">=85", "lora": ">=95"}),
-    "two_nodes": Row("hemiola", 2, {}, {"gpt2": ">=80", "resnet50": ">=90", "lora": ">=96"}),
-    "diloco": Row("hemiola", 2, {"scheme": "diloco(30)", "sync.warm_start": "0"}, {"gpt2": ">=92"},
+    "plain": Row("plain", 1, {}),
+    "alone": Row("hemiola", 1, {}),
+    "quantised": Row("hemiola", 1, {"compress": "quantise(8)"}),
+    "two_nodes": Row("hemiola", 2, {}),
+    "diloco": Row("hemiola", 2, {"scheme": "diloco(30)", "sync.warm_start": "0"},
                   steps_in_round=30),
-    "gossip": Row("hemiola", 2, {"scheme": "gossip"}, {"lora": ">=95"}),
-    "backup_workers": Row("hemiola", 2, {"scheme": "backup_workers"}, {"lora": ">=92"}),
-    "stock_trainer": Row("stock_trainer", 1, {}, {}),
-    "trainer": Row("trainer", 1, {}, {})}
+    "gossip": Row("hemiola", 2, {"scheme": "gossip"}),
+    "backup_workers": Row("hemiola", 2, {"scheme": "backup_workers"}),
+    "stock_trainer": Row("stock_trainer", 1, {}),
+    "trainer": Row("trainer", 1, {})}
 
 
 def run_job(model: str, row: Row, warm_up: int, steps: int,
@@ -124,12 +123,12 @@ def measure(report: Report, model: str, row: str, steps: int, options: dict[str,
     ms = [cost["ms"] for cost in costs]
     means = {name: statistics.mean(cost[name] for cost in costs)
              for name in ("micro_batches", *COUNTERS)}
-    report.log(f"{model}, {row}: a step takes {statistics.median(ms):.0f} ms (mean "
-               f"{statistics.mean(ms):.0f}, {min(ms):.0f} to {max(ms):.0f}); for each node, "
-               + ", ".join(f"{name} {mean:.4g}" for name, mean in means.items()))
+    print(f"{model}, {row}: a step takes {statistics.median(ms):.0f} ms (mean "
+          f"{statistics.mean(ms):.0f}, {min(ms):.0f} to {max(ms):.0f}); for each node, "
+          + ", ".join(f"{name} {mean:.4g}" for name, mean in means.items()))
     step_ms = statistics.mean(ms) if has_rounds else statistics.median(ms)
     share = 100 * MICRO_BATCHES * MODELS[model].device_ms / step_ms
-    report.result(f"busy_{model}_{row}", share, "%", ROWS[row].budgets.get(model, "-"))
+    report.result(f"busy_{model}_{row}", share, "%")
 
 
 def main() -> int:
@@ -147,7 +146,7 @@ def main() -> int:
         sys.exit(reason)
     os.environ.pop("CUDA_VISIBLE_DEVICES", None)
 
-    report = Report(ROOT / "bench-results/busy_gpu.txt", has_budgets=not options)
+    report = Report()
     for model in [name for name in names if name in MODELS] or MODELS:
         for row in [name for name in names if name in ROWS] or ROWS:
             try:

@@ -23,8 +23,7 @@ These cases train at real size, with 8 micro-batches of 256 tokens in a step:
 
 It needs a Python that has Hemiola and PyTorch, and two idle cores. The first three cases and `kill`
 set CPU quotas, which requires root. torchft is installed into build/bench-torchft when it is first
-needed. The output also goes to bench-results/pytorch.txt. The exit code is 1 if a case has failed
-or a figure has missed its budget.
+needed.
 """
 
 import argparse
@@ -35,7 +34,6 @@ import traceback
 
 import costs
 import speeds
-from jobs import ROOT
 from report import Report
 
 OTHER_CASES = {"equal": costs.equal, "alone": costs.alone, "kill": costs.kill,
@@ -62,14 +60,14 @@ def main() -> int:
     unequal = [name for name in speeds.CASES if name in args.cases]
     parts = [functools.partial(speeds.compare, unequal)] if unequal else []
     parts += [case for name, case in OTHER_CASES.items() if name in args.cases]
-    report = Report(ROOT / "bench-results/pytorch.txt", has_budgets=not args.quick)
+    report = Report()
     began = time.monotonic()
     for part in parts:
         try:
             part(report, args.quick)
         except (OSError, RuntimeError):
             report.fail(traceback.format_exc())
-        report.log(f"({time.monotonic() - began:.0f} s since the start)")
+        print(f"({time.monotonic() - began:.0f} s since the start)")
     return 0 if report.is_success else 1
 
 

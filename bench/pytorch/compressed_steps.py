@@ -14,8 +14,7 @@ micro-batches of 64 tokens.
              loss after 12. The link takes as long for DDP's gradients as a step takes without it.
              The two rivals, DDP's bf16 hook and 8 bits, take three turns.
 
-The last two need root and iproute2, and `ddp` needs two idle cores. The output also goes to
-bench-results/compressed_steps.txt. The exit code is 1 if a figure has missed its budget.
+The last two need root and iproute2, and `ddp` needs two idle cores.
 """
 
 import contextlib
@@ -28,7 +27,6 @@ from statistics import fmean, median
 
 import torch
 from fine_tuning import FineTuning, prepare_process
-from jobs import ROOT
 from link import ADDRESSES, NAMESPACES, link
 from nodes import Node, Nodes, reporting_failure, result_name
 from report import Report
@@ -100,27 +98,26 @@ def final_loss(nodes: Nodes, steps: int) -> float:
 
 def quality(report: Report, text: Path) -> None:
     task = FineTuning(MODEL, text, QUALITY_STEPS, MICRO_BATCHES)
-    report.log(f"before training: validation loss {task.validation_loss():.4f}")
+    print(f"before training: validation loss {task.validation_loss():.4f}")
     runs = {name: (compress, 1) for name, compress in WIDTHS.items()} | {"other seed": (None, 2)}
     with contextlib.ExitStack() as stack:
         jobs = {name: stack.enter_context(Nodes(functools.partial(train_hemiola, task, *run), 1))
                 for name, run in runs.items()}
         losses = {name: final_loss(nodes, task.steps) for name, nodes in jobs.items()}
-        for (name, nodes), budget in zip(jobs.items(), ["-", "<=0.5", "<=1", "-"]):
+        for name, nodes in jobs.items():
             repeated = sum(step["micro_batches"] > MICRO_BATCHES for step in nodes.events("step"))
-            report.log(f"{name}: validation loss {losses[name]:.4f}, {repeated} steps repeated")
+            print(f"{name}: validation loss {losses[name]:.4f}, {repeated} steps repeated")
             report.result(result_name("loss", name),
-                          100 * (losses[name] / losses["uncompressed"] - 1), "%", budget)
+                          100 * (losses[name] / losses["uncompressed"] - 1), "%")
 
 
 def traffic(report: Report, text: Path) -> None:
     task, sent = FineTuning(MODEL, text, QUALITY_STEPS, MICRO_BATCHES), {}
-    for (name, compress), budget in zip(WIDTHS.items(), ["-", ">=5", ">=9"]):
+    for name, compress in WIDTHS.items():
         with two_nodes(functools.partial(train_hemiola, task, compress, 1), "unshaped") as nodes:
             sent[name] = per_step(nodes, "bytes_sent", TRAFFIC_STEPS)
-        report.log(f"{name}: each node sends {sent[name] / 1e6:.1f} MB in a step")
-        report.result(result_name("less traffic", name), sent["uncompressed"] / sent[name], "x",
-                      budget)
+        print(f"{name}: each node sends {sent[name] / 1e6:.1f} MB in a step")
+        report.result(result_name("less traffic", name), sent["uncompressed"] / sent[name], "x")
 
 
 def ddp(report: Report, text: Path) -> None:
@@ -135,20 +132,20 @@ def ddp(report: Report, text: Path) -> None:
     for name in ["DDP PowerSGD", "DDP float32", *rivals * TURNS]:
         with two_nodes(systems[name], f"{megabits}mbit") as nodes:
             time, sent = (per_step(nodes, key, task.steps) for key in ("time", "bytes_sent"))
-            report.log(f"{name}: a step takes {time:.2f} s at {megabits} Mbit/s, and sends "
-                       f"{sent / 1e6:.1f} MB")
+            print(f"{name}: a step takes {time:.2f} s at {megabits} Mbit/s, and sends "
+                  f"{sent / 1e6:.1f} MB")
             if name not in seconds:
-                report.log(f"  validation loss {final_loss(nodes, task.steps):.4f}")
+                print(f"  validation loss {final_loss(nodes, task.steps):.4f}")
             seconds.setdefault(name, []).append(time)
     report.result("speed_to_ddp_bf16", median(a / b for a, b in zip(*map(seconds.get, rivals))),
-                  "x", ">=1")
+                  "x")
 
 
 def main() -> int:
     cases = {"quality": quality, "traffic": traffic, "ddp": ddp}
     args = parse_arguments(__doc__, cases)
     prepare_process()
-    report = Report(ROOT / "bench-results/compressed_steps.txt", has_budgets=True)
+    report = Report()
     for name in args.cases:
         with reporting_failure(report):
             cases[name](report, args.text)

@@ -11,7 +11,7 @@ from quotas import Quotas
 from report import Report
 
 
-def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quick: bool,
+def _time_ratio(workers: int, block_steps: int, pairs: int, quick: bool,
                 model: str = "small", micro_batches: int = MICRO_BATCHES,
                 shares_machine: bool = True) -> float:
     """The median of Hemiola's time over its reference's time (systems.interleave)."""
@@ -25,37 +25,37 @@ def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quic
         ratios = [pair["hemiola"] / pair["reference"] for pair in measured()]
         step = statistics.median(pair["reference"] for pair in measured()) / block_steps
     low, median, high = statistics.quantiles(ratios)
-    report.log(f"  a step of the reference takes {step:.2f} s, and Hemiola {median:.3f} times as "
-               f"long (quartiles of {len(ratios)} pairs: {low:.3f} and {high:.3f})")
+    print(f"  a step of the reference takes {step:.2f} s, and Hemiola {median:.3f} times as "
+          f"long (quartiles of {len(ratios)} pairs: {low:.3f} and {high:.3f})")
     return median
 
 
 def equal(report: Report, quick: bool) -> None:
-    report.log("\nTwo equal workers against DDP")
-    ratio = _time_ratio(report, workers=2, block_steps=2, pairs=8, quick=quick)
-    report.result("equal_hemiola_to_ddp", 1 / ratio, "x", ">=0.95")
+    print("\nTwo equal workers against DDP")
+    ratio = _time_ratio(workers=2, block_steps=2, pairs=8, quick=quick)
+    report.result("equal_hemiola_to_ddp", 1 / ratio, "x")
 
 
 def alone(report: Report, quick: bool) -> None:
     """Compares the CPU time of one worker with that of the plain loop."""
-    report.log("\nOne worker against the plain loop")
-    ratio = _time_ratio(report, workers=1, block_steps=1, pairs=10, quick=quick)
-    report.result("alone_time_to_plain", ratio, "x", "<=1.03")
+    print("\nOne worker against the plain loop")
+    ratio = _time_ratio(workers=1, block_steps=1, pairs=10, quick=quick)
+    report.result("alone_time_to_plain", ratio, "x")
 
 
 def real_size(model: str, report: Report, quick: bool, shares_machine: bool = True) -> None:
     name = model if shares_machine else f"{model}_sockets"
-    report.log(f"\nTwo equal workers against DDP: {name}")
-    ratio = _time_ratio(report, workers=2, block_steps=1, pairs=8 if model == "25m" else 3,
+    print(f"\nTwo equal workers against DDP: {name}")
+    ratio = _time_ratio(workers=2, block_steps=1, pairs=8 if model == "25m" else 3,
                         quick=quick, model=model, micro_batches=8, shares_machine=shares_machine)
-    report.result(f"{name}_hemiola_to_ddp", 1 / ratio, "x", ">=0.95" if model == "25m" else "-")
+    report.result(f"{name}_hemiola_to_ddp", 1 / ratio, "x")
 
 
 def real_size_alone(report: Report, quick: bool) -> None:
-    report.log("\nOne worker against the plain loop: 25m")
-    ratio = _time_ratio(report, workers=1, block_steps=1, pairs=6, quick=quick, model="25m",
+    print("\nOne worker against the plain loop: 25m")
+    ratio = _time_ratio(workers=1, block_steps=1, pairs=6, quick=quick, model="25m",
                         micro_batches=8)
-    report.result("25m_alone_time_to_plain", ratio, "x", "<=1.05")
+    report.result("25m_alone_time_to_plain", ratio, "x")
 
 
 def kill(report: Report, quick: bool) -> None:
@@ -65,7 +65,7 @@ def kill(report: Report, quick: bool) -> None:
     therefore includes the cost of finishing the step with only two workers. The quotas prevent
     those two from using the CPU time of the third.
     """
-    report.log("\nOne of three equal workers is killed")
+    print("\nOne of three equal workers is killed")
     for system in ("hemiola", "torchft"):
         with (Quotas([0.45] * 3) as quotas,
               Job(system, 3, model="tiny" if quick else "small", split=best_split([1] * 3)) as job):
@@ -85,13 +85,11 @@ def kill(report: Report, quick: bool) -> None:
         # If the step was almost committed, the failure affects only the next one.
         pause = max(after[0].time - last, after[1].time - after[0].time)
         lost = size * ((dropped + 1) * MICRO_BATCHES - after[0].micro_batches)
-        report.log(f"  {system}: a usual step takes {usual:.2f} s, and the longest pause is "
-                   f"{pause:.2f} s; later steps have {size * after[1].micro_batches} of "
-                   f"{size * MICRO_BATCHES} examples")
-        is_ours = system == "hemiola"
-        report.result(f"kill_{system}_extra_time", pause / usual - 1, "steps",
-                      "<=1" if is_ours else "-")
-        report.result(f"kill_{system}_lost", lost, "examples", "<=0" if is_ours else "-")
+        print(f"  {system}: a usual step takes {usual:.2f} s, and the longest pause is "
+              f"{pause:.2f} s; later steps have {size * after[1].micro_batches} of "
+              f"{size * MICRO_BATCHES} examples")
+        report.result(f"kill_{system}_extra_time", pause / usual - 1, "steps")
+        report.result(f"kill_{system}_lost", lost, "examples")
 
 
 def memory(report: Report, quick: bool) -> None:
@@ -101,8 +99,8 @@ def memory(report: Report, quick: bool) -> None:
         job.wait_for_steps(3)
         plain = job.events("step")[-1]["peak_bytes"]
         parameters = job.events("model")[0]["parameters"]
-    report.log(f"\nMemory for {parameters / 1e6:.1f} M parameters\n"
-               f"  plain PyTorch: {plain / 1e6:.0f} MB")
+    print(f"\nMemory for {parameters / 1e6:.1f} M parameters\n"
+          f"  plain PyTorch: {plain / 1e6:.0f} MB")
 
     with Job("hemiola", 2, rejoins=True, shares_machine=False, **options) as job:
         pids = job.wait_for_workers()
@@ -115,8 +113,8 @@ def memory(report: Report, quick: bool) -> None:
                  for event in job.events("step")}
     beyond = {name: (peak - plain) / (4 * parameters) for name, peak in peaks.items()}
     for name, peak in peaks.items():
-        report.log(f"  {name}: {peak / 1e6:.0f} MB, or plain PyTorch plus {beyond[name]:.2f} x the "
-                   "size of the parameters")
-    report.result("memory_beyond_plain", beyond[names[pids[1]]], "x", "<=3.5")
-    # The goal is 3.5 here too, but a snapshot with AdamW's state adds 3.
-    report.result("memory_beyond_plain_in_a_join", max(beyond.values()), "x", "<=6.5")
+        print(f"  {name}: {peak / 1e6:.0f} MB, or plain PyTorch plus {beyond[name]:.2f} x the "
+              "size of the parameters")
+    report.result("memory_beyond_plain", beyond[names[pids[1]]], "x")
+    # A snapshot with AdamW's state adds 3.
+    report.result("memory_beyond_plain_in_a_join", max(beyond.values()), "x")

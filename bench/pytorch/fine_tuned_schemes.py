@@ -13,8 +13,7 @@ CPU quotas divide one core among the nodes (SHARES). They talk over TCP on the l
 so a byte costs CPU time, but no link limits it. The time lasts from the first step until every node
 has the final model, and the bytes are those of all nodes together.
 
-It needs root for the quotas, and takes an hour and a half. The output also goes to
-bench-results/fine_tuned_schemes.txt. The exit code is 1 if a run has failed.
+It needs root for the quotas, and takes an hour and a half.
 """
 
 import functools
@@ -23,7 +22,6 @@ import time
 from typing import NamedTuple
 
 from fine_tuning import FineTuning, prepare_process
-from jobs import ROOT
 from nodes import SCHEMES, Node, Nodes, reporting_failure, result_name
 from quotas import Quotas
 from report import Report
@@ -82,9 +80,9 @@ def outcome_of(task: FineTuning, scheme: str, seed: int) -> Outcome:
 
 
 def report_outcome(report: Report, scheme: str, seed: int, outcome: Outcome) -> None:
-    report.log(f"{scheme}, seed {seed}: the loss is {outcome.loss:.4f}. The nodes have computed "
-               f"{outcome.micro_batches} micro-batches in {outcome.updates} steps, each in "
-               f"{1000 * outcome.cpu_seconds_per_micro_batch:.0f} ms of CPU time.")
+    print(f"{scheme}, seed {seed}: the loss is {outcome.loss:.4f}. The nodes have computed "
+          f"{outcome.micro_batches} micro-batches in {outcome.updates} steps, each in "
+          f"{1000 * outcome.cpu_seconds_per_micro_batch:.0f} ms of CPU time.")
     name = result_name(scheme, "seed", seed)
     report.result(f"{name}_loss", outcome.loss, "nats")
     report.result(f"{name}_sent", outcome.bytes_sent / 1e9, "GB")
@@ -97,8 +95,8 @@ def main() -> int:
     task = FineTuning(MODEL, args.text, args.steps, BATCH_SIZE)
     task.model.get_input_embeddings().requires_grad_(False)
     task.model.get_output_embeddings().requires_grad_(False)
-    report = Report(ROOT / "bench-results/fine_tuned_schemes.txt", has_budgets=False)
-    report.log(f"Before training, the loss is {task.validation_loss():.4f}.")
+    report = Report()
+    print(f"Before training, the loss is {task.validation_loss():.4f}.")
     for seed in range(1, args.seeds + 1):
         for scheme in args.cases:
             with reporting_failure(report):

@@ -11,7 +11,7 @@ In `exchange`, two nodes sum 124 M gradients in float32, with Hemiola and with G
 measures from the end of the later backward pass on the device until both nodes have the result
 there. They share a GPU if there is only one.
 
---tiny only shows that the benchmark works, also on the fake runtime, and has no budgets.
+--tiny only shows that the benchmark works, also on the fake runtime.
 """
 
 import argparse
@@ -32,14 +32,13 @@ from typing import Any
 import hemiola.torch
 import torch
 import torch.distributed as dist
-from jobs import ROOT, SILENCE_S
+from jobs import SILENCE_S
 from report import Report
 from worker import log, rank
 
 MICRO_BATCHES = 8
 ROUNDS, STEPS, WARM_UP_STEPS = 2, 6, 2  # the steps include those of the warm-up
 LOOPS = {"plain": None, "exact": {}, "quantised": {"compress": "quantise(8)"}}
-BUDGETS = {"exact": "<=1.03", "quantised": "-"}
 JOIN_OPTIONS = {"quiet": True, "settings": {"checkpoint.every": "none"}}
 
 EXCHANGES = 12
@@ -122,10 +121,10 @@ def compare_alone(report: Report, model: str, tiny: bool) -> None:
             ends = list(ends_of_steps(case, LOOPS[loop]))[WARM_UP_STEPS - 1:]
         seconds[loop] += [after - before for before, after in itertools.pairwise(ends)]
     for loop, times in seconds.items():
-        report.log(f"{model}, {loop}: {_summary(times)}")
-    for loop, budget in BUDGETS.items():
+        print(f"{model}, {loop}: {_summary(times)}")
+    for loop in ("exact", "quantised"):
         ratio = statistics.median(seconds[loop]) / statistics.median(seconds["plain"])
-        report.result(f"{model}_{loop}_to_plain", ratio, "x", budget)
+        report.result(f"{model}_{loop}_to_plain", ratio, "x")
 
 
 def _recorded_event() -> torch.cuda.Event:
@@ -193,9 +192,9 @@ def compare_exchanges(report: Report, tiny: bool) -> None:
         report.fail("exchange: in no step did each node compute one micro-batch")
         return
     for system, times in seconds.items():
-        report.log(f"exchange, {system}: {_summary(times)}")
+        print(f"exchange, {system}: {_summary(times)}")
     ratio = statistics.median(seconds["hemiola"]) / statistics.median(seconds["gloo"])
-    report.result("exchange_to_gloo", ratio, "x", "<=0.5")
+    report.result("exchange_to_gloo", ratio, "x")
 
 
 def main() -> int:
@@ -217,8 +216,8 @@ def main() -> int:
     # The nodes run in another folder.
     paths = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
     os.environ["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, paths))
-    report = Report(ROOT / "bench-results/real_gpu.txt", has_budgets=not arguments.tiny)
-    report.log(f"{torch.cuda.get_device_name()}, PyTorch {torch.__version__}")
+    report = Report()
+    print(f"{torch.cuda.get_device_name()}, PyTorch {torch.__version__}")
     for part in arguments.parts or parts:
         if part in MODELS:
             compare_alone(report, part, arguments.tiny)

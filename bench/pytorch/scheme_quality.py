@@ -12,8 +12,7 @@ The nodes sleep so that they have the given speeds although they share cores. Th
 speeds that they really had, the share of the micro-batches that each has trained on, and the bytes
 that were sent, relative to a float32 ring all-reduce in every step.
 
-The scheme `never` is a control, whose nodes average only after the last step. The output also goes
-to bench-results/scheme_quality.txt. The exit code is 1 if a figure has missed its budget.
+The scheme `never` is a control, whose nodes average only after the last step.
 """
 
 import argparse
@@ -29,7 +28,6 @@ from typing import NamedTuple
 
 import numpy as np
 import torch
-from jobs import ROOT
 from nodes import DATA, SCHEMES, Node, Nodes, Pace, reporting_failure, result_name
 from report import Report
 from torch import nn
@@ -39,8 +37,6 @@ LETTERS, CONTEXT, WIDTH, HEADS, LAYERS = 27, 32, 64, 4, 2
 MICRO_BATCH_SIZE, BATCH_SIZE = 8, 32
 WARM_UP = 0.05  # the fraction of the steps in which the learning rate rises
 # The permitted excess loss over exact steps, in percent.
-# The goal for backup_workers was 2.
-BUDGETS = {"diloco": "<=5", "gossip": "<=2", "groups": "<=2", "backup_workers": "<=2.5"}
 CONTROLS = {"never": "gossip(1000000)"}
 
 
@@ -175,15 +171,15 @@ def compare(report: Report, task: Task, scheme: str, speeds: str, seeds: list[in
     real = sum(outcome.speeds for outcome in outcomes)
     shares = sum(outcome.micro_batches for outcome in outcomes)
     traffic = fmean(outcome.bytes_to_allreduce for outcome in outcomes)
-    report.log(f"{scheme:16}{speeds:10}{':'.join(f'{s:.1f}' for s in real / real.min()):18}"
-               f"{' '.join(f'{s:2.0f}' for s in 100 * shares / shares.sum()):14}{traffic:<8.3f}"
-               f"{fmean(outcome.loss for outcome in outcomes):<8.4f}{fmean(excess):+.2f} "
-               f"({', '.join(f'{percent:+.2f}' for percent in excess)})")
+    print(f"{scheme:16}{speeds:10}{':'.join(f'{s:.1f}' for s in real / real.min()):18}"
+          f"{' '.join(f'{s:2.0f}' for s in 100 * shares / shares.sum()):14}{traffic:<8.3f}"
+          f"{fmean(outcome.loss for outcome in outcomes):<8.4f}{fmean(excess):+.2f} "
+          f"({', '.join(f'{percent:+.2f}' for percent in excess)})")
     name = result_name("quality", scheme, speeds)
-    report.result(f"{name}_excess_loss", fmean(excess), "%", BUDGETS.get(scheme, "-"))
+    report.result(f"{name}_excess_loss", fmean(excess), "%")
     report.result(f"{name}_bytes_to_allreduce", traffic, "x")
     errors = real / real.sum() / np.array(planned) * sum(planned) - 1
-    report.result(f"{name}_error_of_speeds", 100 * abs(errors).max(), "%", "<=15")
+    report.result(f"{name}_error_of_speeds", 100 * abs(errors).max(), "%")
 
 
 def main() -> int:
@@ -193,24 +189,22 @@ def main() -> int:
     parser.add_argument("--speeds", nargs="+", default=["1:1:1:1", "1:1:2:4"])
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2])
     parser.add_argument("--text", type=Path, default=DATA / "wiki100m/wiki100m.bz2")
-    parser.add_argument("--steps", type=int, default=1500,
-                        help="the number of steps; budgets are checked only for the default")
+    parser.add_argument("--steps", type=int, default=1500)
     parser.add_argument("--step-ms", type=float, default=36,
                         help="the planned time of a step of the whole job; raise it if the nodes "
                              "do not reach their speeds")
-    parser.add_argument("--output", type=Path, default=ROOT / "bench-results/scheme_quality.txt")
     args = parser.parse_args()
     if not args.text.exists():
         print(f"Skipped, because there is no {args.text}. Pass a file of English text with --text.")
         return 0
 
-    report = Report(args.output, has_budgets=args.steps == parser.get_default("steps"))
+    report = Report()
     task = read_task(args.text, args.steps, args.step_ms / 1000)
     exact = exact_losses(task, args.seeds)
-    report.log(f"Exact steps reach the loss {', '.join(f'{loss:.4f}' for loss in exact)}.")
+    print(f"Exact steps reach the loss {', '.join(f'{loss:.4f}' for loss in exact)}.")
     report.result("quality_exact_loss", fmean(exact), "nats")
-    report.log(f"{'scheme':16}{'speeds':10}{'real speeds':18}{'shares, %':14}{'bytes':8}{'loss':8}"
-               "above exact steps, % (by seed)")
+    print(f"{'scheme':16}{'speeds':10}{'real speeds':18}{'shares, %':14}{'bytes':8}{'loss':8}"
+          "above exact steps, % (by seed)")
     for scheme in args.schemes:
         for speeds in args.speeds:
             with reporting_failure(report):

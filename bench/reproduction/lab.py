@@ -108,7 +108,7 @@ class Lab:
 
     def run_bench(self, name, args):
         """Returns the JSON output of the program that is built from this folder's `name`.cc."""
-        program = self.program.parent / "bench/reproduction" / name
+        program = self.program.parent / "bench" / name
         if not program.exists():
             raise ExperimentError(f"{program} is missing; run scripts/build.sh bench_{name}")
         args = self.ablated(map(str, args))

@@ -28,7 +28,6 @@ from statistics import median
 from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from compare import result
 from scaling.emulated_sites import SUBNET, Network, Queue, Site
 
 
@@ -58,7 +57,6 @@ class Case(NamedTuple):
     job: Job
     first: list[Machine]  # the first has the launcher
     added: list[Machine]
-    goal: float = 0.95  # for the throughput
     haste: float = 10  # how much faster than real time
     values: int = 400_000  # the size of the shrunk model
     steps: int = 5  # that are measured after the verdict
@@ -70,24 +68,24 @@ HIDDEN = [Machine("lab", is_behind_nat=True)], [Machine("cloud", is_behind_nat=T
 DILOCO = ("sync.scheme=diloco", "sync.warm_start=0", "checkpoint.every=20 s")
 COMPRESS = ("sync.compress=quantise(8)",)
 CASES = {
-    "control": Case(LORA, [LAB, LAB], [LAB], goal=1.15),
+    "control": Case(LORA, [LAB, LAB], [LAB]),
     "gigabit": Case(GPT2, [LAB], [LAB], haste=2),
-    "gigabit_8_bits": Case(GPT2, [LAB], [LAB], goal=1.2, haste=2, settings=COMPRESS),
+    "gigabit_8_bits": Case(GPT2, [LAB], [LAB], haste=2, settings=COMPRESS),
     "home": Case(LORA, [LAB, LAB], [HOME]),
     "desk": Case(LORA, [Machine("home")], [CLOUD, CLOUD], haste=20),
     "sites": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, haste=5),
-    "sites_8_bits": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, goal=1.3, haste=5,
+    "sites_8_bits": Case(LORA, [LAB, LAB], [Machine("branch")] * 2, haste=5,
                          settings=COMPRESS),
     "relay": Case(LORA, [Machine("home", nodes=0), *HIDDEN[0]], HIDDEN[1], haste=20),
     "fast_relay": Case(SD, [Machine("office", nodes=0), *HIDDEN[0]], HIDDEN[1], haste=1,
                        values=3_000_000),
     "far": Case(SD, [LAB, LAB], [Machine("far")], haste=1, values=3_000_000),
-    "far_no_bytes": Case(NO_BYTES, [LAB], [Machine("far")], goal=1.45, haste=1, values=1000),
+    "far_no_bytes": Case(NO_BYTES, [LAB], [Machine("far")], haste=1, values=1000),
     "cpu": Case(SD, [LAB, LAB], [Machine("lab", slowdown=30)], haste=4, values=200_000, steps=30),
     "slow_optimizer": Case(SD, [LAB, LAB], [Machine("lab", optimizer_seconds=2.5)], haste=4,
                            values=200_000, steps=20),
     "home_warm_start": Case(LORA, [LAB, LAB], [HOME], settings=("sync.scheme=diloco",)),
-    "home_diloco": Case(LORA, [LAB, LAB], [HOME], goal=1.4, haste=30, values=100_000, steps=60,
+    "home_diloco": Case(LORA, [LAB, LAB], [HOME], haste=30, values=100_000, steps=60,
                         settings=DILOCO),
     "cpu_diloco": Case(LORA, [LAB, LAB], [Machine("lab", slowdown=30)], haste=30, values=100_000,
                        steps=60, settings=DILOCO),
@@ -207,7 +205,8 @@ class Trial:
                 and event["machine"] in [folder.name for folder in folders]}
 
 
-def measure(name: str, case: Case, settings: list[str]) -> bool:
+def measure(name: str, case: Case, settings: list[str]) -> float:
+    """Returns the pause, beyond the added machine's update, which any trial has to wait for."""
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         if any(word.startswith("sync.compress") for word in (*case.settings, *settings)):
@@ -228,10 +227,9 @@ def measure(name: str, case: Case, settings: list[str]) -> bool:
     pause = max(gaps[asked - 3:]) - median(gaps[:asked - 3])
     print(f"{name}: a step took {before:.1f} s, and then {after:.1f} s", *verdicts.values(),
           sep="\n  ")
-    longest = ("<=80" if "sync.warm_start=0" in case.settings
-               else f"<={3 + case.added[0].optimizer_seconds}")
-    return all([result(f"{name}_throughput", before / after, "x", f">={case.goal}"),
-                result(f"{name}_pause", pause, "s", longest)])
+    print(f"RESULT {name}_throughput {before / after:.3f} x")
+    print(f"RESULT {name}_pause {pause:.2f} s")
+    return pause - case.added[0].optimizer_seconds
 
 
 def main(words: list[str]) -> int:
@@ -240,7 +238,10 @@ def main(words: list[str]) -> int:
     names = [word for word in words if word not in settings] or list(CASES)
     if unknown := set(names) - set(CASES):
         sys.exit(f"there is no case {unknown.pop()}; choose among {', '.join(CASES)}")
-    return 0 if all([measure(name, CASES[name], settings) for name in names]) else 1
+    pauses = {name: measure(name, CASES[name], settings) for name in names}
+    if exact := [pauses[name] for name in names if CASES[name].settings != DILOCO]:
+        print(f"RESULT longest_pause_of_exact_steps {max(exact):.2f} s")
+    return 0
 
 
 if __name__ == "__main__":

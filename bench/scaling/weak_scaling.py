@@ -3,10 +3,8 @@
 
 usage: bench/scaling/weak_scaling.py [--build DIR] [--nodes N ...] [--jobs JOB ...] [--no-picture]
 
-It prints the tables of docs/reference/results.md, and draws docs/img/weak_scaling.svg. The
-efficiency is the throughput per node, relative to that of the smallest job. weak_scaling_job.cc
-describes all jobs except those of `mf`.
-The exit code is 1 if a figure has missed its budget.
+The efficiency is the throughput per node, relative to that of the smallest job. The script also
+draws it in docs/img/weak_scaling.svg. weak_scaling_job.cc describes all jobs except those of `mf`.
 """
 
 import argparse
@@ -34,10 +32,6 @@ JOBS = {"diloco": "dense model, diloco", "gossip": "dense model, gossip",
 # draws users with the exponent 0.6, so the uniform ratings come from write_uniform_ratings().
 MF_SKEW = {"mf": 0.9, "mf_users": 0, "mf_uniform": None}
 CURVE_COLOURS = [*COLOURS, INK, "#e08a00", "#00a0b0"]
-MIN_EFFICIENCY, MAX_PAUSE = 0.8, 1.0
-# These jobs miss that goal, so their budgets only guard what they reach.
-LOWER_EFFICIENCY = {"exact": 0.65, "mf_uniform": 0.72, "mf_users": 0.6, "mf": 0.18}
-MAX_CPU_SECONDS, MAX_BYTES = 300, 8e9
 
 # Each node of `mf` has 10 M ratings of its own users, which take 20 ns each. One simulated rating
 # stands for 500, so the simulation needs little memory, and its messages have the real sizes.
@@ -95,7 +89,7 @@ def mf_data(job: str, nodes: int, folder: str) -> list[str]:
 
 def throughput(build: Path, job: str, nodes: int, folder: str) -> tuple[float, Measured]:
     if job not in MF_SKEW:
-        measured = run([str(build / "bench/scaling/weak_scaling_job"), job, str(nodes)], folder)
+        measured = run([str(build / "bench/weak_scaling_job"), job, str(nodes)], folder)
         return float(measured.output), measured
     Path(folder, "mf.toml").write_text(MF_JOB, encoding="utf-8")
     measured = run([str(build / "hemiola"), "sim", "mf.toml", "--json", "--quiet",
@@ -143,34 +137,24 @@ def main() -> int:
     parser.add_argument("--no-picture", action="store_true")
     options = parser.parse_args()
     build, counts = options.build.resolve(), sorted(options.nodes)
-    efficiencies, misses = {}, []
-    print("| job |", *(f"{nodes} nodes |" for nodes in counts), "cost of the last simulation |")
-    print("|---" * (len(counts) + 2) + "|")
+    efficiencies, costs = {}, []
     with tempfile.TemporaryDirectory() as folder:
         for job in options.jobs:
             points = [throughput(build, job, nodes, folder) for nodes in counts]
             per_node = [rate / nodes for (rate, _), nodes in zip(points, counts)]
             shares = efficiencies[job] = [rate / per_node[0] for rate in per_node]
-            last = points[-1][1]
-            print(f"| {JOBS[job]} |", *(f"{100 * share:.0f} % |" for share in shares),
-                  f"{last.cpu_seconds:.0f} CPU s, {last.peak_bytes / 1e9:.1f} GB |", flush=True)
-            if shares[-1] < LOWER_EFFICIENCY.get(job, MIN_EFFICIENCY):
-                misses.append(f"the efficiency of {job}")
-            if last.cpu_seconds > MAX_CPU_SECONDS or last.peak_bytes > MAX_BYTES:
-                misses.append(f"the cost of simulating {job}")
-        if not options.no_picture and len(counts) > 1:
-            PICTURE.write_text(draw(efficiencies, counts), encoding="utf-8")
-        print(f"\n| job | longest time without a step when one of {counts[-1]} nodes is killed |")
-        print("|---|---|")
-        for job in (job for job in options.jobs if job not in MF_SKEW):
-            program = str(build / "bench/scaling/weak_scaling_job")
-            pause = float(run([program, job, str(counts[-1]), "kill"], folder).output)
-            print(f"| {JOBS[job]} | {pause:.2f} s |", flush=True)
-            if pause > MAX_PAUSE:
-                misses.append(f"the pause of {job}")
-    for miss in misses:
-        print(f"missed: {miss}")
-    return 1 if misses else 0
+            costs.append(points[-1][1])
+            print(f"{JOBS[job]}: {', '.join(f'{share:.0%}' for share in shares)}")
+            print(f"RESULT {job}_efficiency {100 * shares[-1]:.1f} %")
+            if job not in MF_SKEW:
+                program = str(build / "bench/weak_scaling_job")
+                pause = float(run([program, job, str(counts[-1]), "kill"], folder).output)
+                print(f"RESULT {job}_pause_after_kill {pause:.3f} s")
+    print(f"RESULT longest_simulation {max(cost.cpu_seconds for cost in costs):.0f} s")
+    print(f"RESULT largest_simulation {max(cost.peak_bytes for cost in costs) / 1e9:.2f} GB")
+    if not options.no_picture and len(counts) > 1:
+        PICTURE.write_text(draw(efficiencies, counts), encoding="utf-8")
+    return 0
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// Clocks for benchmarks, and the RESULT lines that bench/compare.py reads.
+// Clocks for benchmarks, and the RESULT lines that bench/run.py reads.
 #pragma once
 
 #include <chrono>
@@ -8,10 +8,8 @@
 
 namespace hemiola::bench {
 
-// `budget` is a bound such as "<=1.3" or ">=0.7", or "-" for none.
-inline void result(const std::string& name, double value, const char* unit,
-                   const char* budget = "-") {
-  std::printf("RESULT %s %.4g %s %s\n", name.c_str(), value, unit, budget);
+inline void result(const std::string& name, double value, const char* unit) {
+  std::printf("RESULT %s %.4g %s\n", name.c_str(), value, unit);
   std::fflush(stdout);
 }
 

@@ -12,6 +12,7 @@
 // The CPU time is that of all threads of all nodes, without drawing the keys and without `work_us`.
 // The wall time includes both. A node's peak memory must stay within 1.25 times its share of the
 // rows, plus 128 MB, plus the budget of its cache.
+#include <fmt/format.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
@@ -257,9 +258,10 @@ void report(const Options& options, double cpu, double bytes, double wall,
               bytes / keys, wall);
   for (const double peak : peaks) std::printf(" %.0f", peak);
   std::printf("  (share %.0f, limit %.0f)\n", options.share_mb(), options.limit_mb());
-  result("embedding_cpu_per_key", 1e9 * cpu / keys, "ns");
-  result("embedding_bytes_per_key", bytes / keys, "B");
-  result("embedding_peak_over_limit", std::ranges::max(peaks) / options.limit_mb(), "x", "<=1");
+  const std::string job = fmt::format("_{}_nodes_{}_copies", options.nodes, options.copies);
+  result("embedding_cpu_per_key" + job, 1e9 * cpu / keys, "ns");
+  result("embedding_bytes_per_key" + job, bytes / keys, "B");
+  result("embedding_peak_over_limit" + job, std::ranges::max(peaks) / options.limit_mb(), "x");
 }
 
 void measure(Run& run, const Options& options) {

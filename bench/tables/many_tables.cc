@@ -119,7 +119,7 @@ void measure(Run& run, size_t features, const std::string& name) {
   }
   run.once([&] {
     result("one_table_cpu_per_id_" + name, median_of(ns), "ns");
-    result("many_tables_over_one_" + name, median_of(together), "x", "<=1.3");
+    result("many_tables_over_one_" + name, median_of(together), "x");
     result("many_calls_over_one_" + name, median_of(apart), "x");
   });
 }

@@ -2,7 +2,7 @@
 
 The text consists of 200 random words. The runs end while the model is still learning to spell them,
 so nodes that do not share what they learn fall far behind. For the same reason all schemes are
-further from exact steps than after the whole training of the benchmark, which has tighter budgets.
+further from exact steps than after the whole training of the benchmark.
 """
 
 import random
@@ -27,7 +27,7 @@ def test_four_nodes_come_close_to_the_loss_of_exact_steps_only_if_they_average()
     Path("text").write_text(" ".join(rng.choices(words, k=100_000)))
 
     job = Job(ROOT / "bench/pytorch/scheme_quality.py", *SCHEMES, "never", "--text", "text",
-              "--steps", 150, "--speeds", "1:1:1:1", "--seeds", 1, "--output", "results")
+              "--steps", 150, "--speeds", "1:1:1:1", "--seeds", 1)
     assert job.wait() == 0
     excess = dict(re.findall(r"RESULT quality_(\w+)_1_1_1_1_excess_loss (\S+)", job.output))
     for name in SCHEMES.values():
