@@ -196,7 +196,8 @@ def test_a_compression_that_exact_steps_lack_is_refused(join, options, message):
 
 @pytest.mark.parametrize("compress, scale, warns", [
     (None, 1e-3, False), ("quantise(8)", 1e-3, True), ("quantise(8)", 3e-2, False),
-    ("quantise(4)", 3e-2, True), ("quantise(4)", 1, False), ("quantise(4)", 0, False)])
+    ("quantise(8)", 1e8, True), ("quantise(4)", 3e-2, True), ("quantise(4)", 1, False),
+    ("quantise(4)", 0, False)])
 def test_gradients_that_rounding_would_bury_get_a_warning(join, recwarn, compress, scale, warns):
     torch.manual_seed(0)
     model, data = nn.Linear(32, 32), torch.randn(64, 32) * torch.tensor([1, scale]).repeat(16)
@@ -204,6 +205,15 @@ def test_gradients_that_rounding_would_bury_get_a_warning(join, recwarn, compres
         for x in step:
             model(x).square().mean().backward()
     assert any("values in 'weight'" in str(each.message) for each in recwarn) == warns
+
+
+def test_the_bias_of_attention_keys_has_no_gradient_to_bury(join, recwarn):
+    torch.manual_seed(0)
+    model, data = nn.MultiheadAttention(32, 4, batch_first=True), torch.randn(64, 8, 32)
+    for step in join(model, compress="quantise(8)").loader(data, 16, 4):
+        for x in step:
+            model(x, x, x)[0].square().mean().backward()
+    assert not any("values in '" in str(each.message) for each in recwarn)
 
 
 def test_a_setting_overrides_the_argument_for_compression(join):

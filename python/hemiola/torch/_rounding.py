@@ -15,10 +15,13 @@ from ._devices.transfers import map_joined, numbers
 _BLOCKS_SAMPLED = 64  # of each tensor
 _MICRO_BATCHES = 16  # the first ones of this process
 _SHARE_TO_WARN = 0.1  # of a tensor's values that are in regular use
+# Adam's default. It learns little from a smaller gradient even without compression. Mostly that is
+# the float error of a true zero, as for the bias of attention keys, so it counts as zero.
+_EPSILON = 1e-8
 
 
 def _relative_magnitudes(blocks: torch.Tensor) -> torch.Tensor:
-    magnitudes = blocks.float().abs()
+    magnitudes = torch.threshold(blocks.float().abs(), _EPSILON, 0)
     return (magnitudes / magnitudes.mean(1, keepdim=True)).nan_to_num(0)
 
 
