@@ -468,8 +468,8 @@ std::optional<Finding> Examination::busy_between_steps() const {
                                  percent(node.share(Activity::computing)),
                                  percent(all_.share(Activity::computing)))},
         .advice =
-            "Look for work that only this node does, such as evaluating or logging in once(), "
-            "or use smaller blocks, so that each worker gets several."};
+            "Look for work that only this node does, such as warming up, or evaluating or logging "
+            "in once(), or use smaller blocks, so that each worker gets several."};
   }
   return std::nullopt;
 }

@@ -13,6 +13,8 @@ constexpr size_t kMaxSamples = 64, kMaxHotRows = 8;
 
 }  // namespace
 
+bool WorkerMeter::StallDetector::is_warm() const { return steps_ > kWarmUpSteps; }
+
 // The estimate follows shorter steps quickly and longer ones slowly, so stalls hardly move it.
 double WorkerMeter::StallDetector::stalled_seconds(double seconds, double examples) {
   const double per_example = seconds / examples, expected = usual_ * examples;
@@ -138,9 +140,11 @@ void WorkerMeter::end_step(size_t examples, Instant now, size_t count) {
   open_.usage.steps += static_cast<double>(count);
   step_.computed = std::max(step_.computed, time_on_device_);
   sample_step(step_.computed.seconds() / size);
-  reading_.step_times.examples += size;
-  reading_.step_times.seconds += close_step(step_stalls_, size);
   follows_micro_batch_ = true;
+  const double seconds = close_step(step_stalls_, size);
+  if (!step_stalls_.is_warm()) return;
+  reading_.step_times.examples += size;
+  reading_.step_times.seconds += seconds;
 }
 
 void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now,
@@ -158,8 +162,10 @@ void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, 
   if (!follows_micro_batch_) step_ = {};
   if (!std::exchange(follows_micro_batch_, false) || optimizer_steps == 0) return;
   step_.computed = step_.computed - std::min(step_.computed, time_on_device_);
+  const double seconds = close_step(optimizer_stalls_, count);
+  if (!optimizer_stalls_.is_warm()) return;
   reading_.step_times.optimizer_steps += count;
-  reading_.step_times.optimizer_seconds += close_step(optimizer_stalls_, count);
+  reading_.step_times.optimizer_seconds += seconds;
 }
 
 void WorkerMeter::set_time_on_device(Duration time) {

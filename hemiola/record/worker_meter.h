@@ -3,6 +3,9 @@
 // Two things are known only afterwards: whether a blocked worker was waiting or communicating, and
 // whether a step has *stalled* by taking more than 4 times its usual time plus 20 ms. Time that was
 // already taken is corrected by a further span, in which one activity has a negative time.
+//
+// A program may compile or allocate in its first three steps and updates. They count as computing,
+// but not in the sums of StepTimes, from which the node's speed is derived.
 #pragma once
 
 #include <atomic>
@@ -81,6 +84,7 @@ class WorkerMeter {
   class StallDetector {
    public:
     double stalled_seconds(double seconds, double examples);
+    bool is_warm() const;  // whether the latest step came after the warm-up
 
    private:
     double usual_ = 0;  // in seconds per example

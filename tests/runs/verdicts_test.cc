@@ -26,6 +26,7 @@ struct Job {
   double hot_share = 0;        // the share of the table accesses that go to row 7
   uint64_t own_rows = 20'000;  // the number of rows that a worker's other accesses go to
   std::string placement = "static";
+  double warm_up_seconds = 0;  // of node 2, in its first micro-batches and its first update
   Faults faults = {};
   Simulation simulation = {.ns_per_example = 1e6, .spread = 0.1};
 
@@ -58,10 +59,16 @@ struct Job {
          .save = [&] { return std::vector{std::as_bytes(std::span(model))}; },
          .load = [&](auto bytes) { std::memcpy(model.data(), bytes.data(), bytes.size()); },
          .averaged = {model}});
+    int cold_micro_batches = 3, cold_updates = 1;
+    const auto warm_up = [&](int& left) {
+      if (run.id() == 2 && warm_up_seconds > 0 && left-- > 0) run.spend(warm_up_seconds);
+    };
     for ([[maybe_unused]] const uint64_t step : exact.steps(60)) {
       for ([[maybe_unused]] const uint32_t index : exact.micro_batches(micro_batches)) {
+        warm_up(cold_micro_batches);
         exact.contribute({{gradient}, examples_per_step});
       }
+      warm_up(cold_updates);
       model[0] += 1;
     }
     run.finish();
@@ -128,6 +135,13 @@ TEST(Verdict, Names_a_slow_node) {
     job.simulation.speeds = {1, 1, 0.3};
     expect_verdict(job, Bottleneck::slow_node, 2);
   }
+}
+
+TEST(Verdict, Does_not_call_a_node_slow_for_its_warm_up) {
+  Job job{.scheme = "exact", .warm_up_seconds = 1};
+  expect_verdict(job, Bottleneck::uneven_work, 2);  // the others do wait for it
+  job.simulation.speeds = {1, 1, 0.3};
+  expect_verdict(job, Bottleneck::slow_node, 2);
 }
 
 // The node's event loop is slow too, so its messages take long, but the link must not be blamed.
