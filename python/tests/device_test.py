@@ -99,9 +99,12 @@ def test_an_adapter_adds_no_wait_and_no_pageable_upload_between_micro_batches(fr
     assert drains == 0 or framework == "lightning"  # whose metrics are saved before every step
 
 
-def test_the_error_of_a_device_has_one_traceback():
-    job = Job(PROGRAM, "failing_device")
+@pytest.mark.parametrize("place", ["loop", "warm_up"])
+def test_the_error_of_a_device_has_one_traceback(place):
+    # A lone process warms up only to try several micro-batches at once.
+    job = Job(PROGRAM, "failing_device", place, env={"HEMIOLA_AT_ONCE": "2 warn "})
     assert job.wait() != 0 and job.output.count("Traceback") == 1
+    assert ("in warm_up" in job.output) == (place == "warm_up")
 
 
 def test_the_error_of_a_kernel_names_the_examples_of_both_micro_batches_in_flight():

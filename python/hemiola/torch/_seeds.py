@@ -81,15 +81,19 @@ class SharedRandomState:
     @contextmanager
     def undoing_draws(self, devices: Iterable[torch.device]) -> Iterator[None]:
         """Afterwards the generators continue as if the body had not run."""
-        with ExitStack() as stack:
-            stack.callback(random.setstate, random.getstate())
-            stack.callback(np.random.set_state, np.random.get_state())
-            stack.callback(torch.set_rng_state, torch.get_rng_state())
-            for device in devices:
-                backend = torch.get_device_module(device)
-                stack.callback(backend.set_rng_state, backend.get_rng_state(device), device)
-            stack.callback(self.restore)  # for the other devices, so it runs first
+        stack = ExitStack()
+        stack.callback(random.setstate, random.getstate())
+        stack.callback(np.random.set_state, np.random.get_state())
+        stack.callback(torch.set_rng_state, torch.get_rng_state())
+        for device in devices:
+            backend = torch.get_device_module(device)
+            stack.callback(backend.set_rng_state, backend.get_rng_state(device), device)
+        stack.callback(self.restore)  # for the other devices, so it runs first
+        try:
             yield
+        finally:
+            with suppress(torch.AcceleratorError):  # as in seed_iterations()
+                stack.close()
 
     def seed_iterations[T](self, loop: Generator[T],
                            number_of: Callable[[T], int]) -> Generator[T]:

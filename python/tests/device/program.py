@@ -429,16 +429,24 @@ def launches_of_sums():
     return [after - before for before, after in zip(counts[4:], counts[5:])]
 
 
-def failing_device():
+def failing_device(place):
+    torch.use_deterministic_algorithms(False)
     # Some releases of PyTorch ask the device this whenever they seed it.
     torch.cuda.manual_seed_all = lambda _: torch.cuda.is_current_stream_capturing()
     model = nn.Linear(1, 1).cuda()
     run = hemiola.torch.join(model, torch.optim.SGD(model.parameters()))
+    loader = run.loader(range(2), 2, 1)
+
+    def compute(_):
+        counters.error = 710  # an assertion in a kernel
+        model.bias.item()
+
+    if place == "warm_up":
+        run.warm_up(compute, loader)
     for _ in run.epochs(1):
-        for step in run.loader(range(2), 2, 1):
-            for _ in step:
-                counters.error = 710  # an assertion in a kernel
-                model.bias.item()
+        for step in loader:
+            for batch in step:
+                compute(batch)
 
 
 def late_error():
