@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <filesystem>
+#include <ranges>
 
 #include "hemiola/agent/agent.h"
 #include "hemiola/agent/unnamed_launcher.h"
@@ -104,6 +105,12 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
   if (options.task && !job_.is_open_to_machines() && !flags.quiet)
     notice(fmt::format("{} has started {} tasks; the first one listens on port {}",
                        options.task->scheduler, options.task->size, connector_.port()));
+  StartupMessage wanted = common_startup_message(config_, flags, options_);
+  for (const auto& key :
+       keep_paths_and_variables(common_startup(flags), config_.pathless, wanted)) {
+    if (std::ranges::contains(options_.inputs | std::views::keys, key)) continue;  // these are sent
+    notice(fmt::format("ignoring the new value of `{}`, because the job keeps its paths", key));
+  }
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
 }
 

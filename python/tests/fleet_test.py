@@ -670,6 +670,7 @@ def test_a_successor_gives_new_machines_the_paths_and_threads_of_the_old_ones(ne
     fleet.home, fleet.run = a, a.disk / "runs/second/1"
     fleet.launcher = fleet.start(a, *[word.replace("=first", "=second") for word in words])
     wait_until(lambda: "taking over" in log_of(a))
+    assert re.findall(r"ignoring the new value of `(.*?)`", log_of(a)) == ["job.name"]
     os.kill(int(notes("processes")[-1].split(",")[0]), signal.SIGKILL)  # a new attempt begins
     fleet.wait_until(lambda: len(notes("starts")) == 2)
     agents.append(fleet.add(b := network.public("b")))
