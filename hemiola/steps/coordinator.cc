@@ -307,9 +307,7 @@ void Coordinator::begin_audit(const std::vector<NodeId>& released, Instant now, 
 }
 
 void Coordinator::on_audit_answer(NodeId node, AuditAnswer answer, Instant now, Outbox& out) {
-  SpeedEstimate speed = scheduler_.speed_of(node);
-  speed.add(answer.spent.seconds(), now);
-  scheduler_.set_speed(node, speed);
+  scheduler_.on_audit_answer(node, answer.spent, now);
   if (!audit_ || !audit_->is_open())
     return second_opinions_.on_answer(node, std::move(answer), out);
   if (is_warm_) longest_answer_ = std::max(longest_answer_, answer.spent);

@@ -138,7 +138,7 @@ bool MicroBatchScheduler::claim(NodeId claimant, const Claim& claim, Instant now
   // before the membership changed.
   if (node.task && node.task->step == step && node.task->last == of) {
     const Task task = *std::exchange(node.task, std::nullopt);
-    if (claim.computed.calls > 0) measure(node, claim, now - task.assigned_at, now);
+    if (claim.computed.calls > 0) measure(node, task, claim, now);
     node.is_idle = step == step_;
     node.may_have_old_task = false;
     if (task.is_lease) return true;
@@ -170,13 +170,20 @@ void MicroBatchScheduler::put_back(Node& node, MicroBatches micro_batches) {
   }
 }
 
-void MicroBatchScheduler::measure(Node& node, const Claim& claim, Duration took, Instant now) {
+void MicroBatchScheduler::measure(Node& node, const Task& task, const Claim& claim, Instant now) {
   require_well_formed(claim.computed.calls <= claim.computed.micro_batches);
   node.speed.add(claim.computed, claim.spent, now);
   default_seconds_ = node.speed.seconds();
-  const double round_trip = std::max((took - claim.spent).seconds(), 1e-9);
-  if (node.may_have_old_task) return;
+  const double round_trip = std::max((now - task.assigned_at - claim.spent).seconds(), 1e-9);
+  if (node.may_have_old_task || task.is_delayed) return;
   if (node.round_trip == 0 || round_trip < node.round_trip) node.round_trip = round_trip;
+}
+
+void MicroBatchScheduler::on_audit_answer(NodeId id, Duration spent, Instant now) {
+  Node& node = nodes_[id.value];
+  node.speed.add(spent.seconds(), now);
+  default_seconds_ = node.speed.seconds();
+  if (node.task) node.task->is_delayed = true;
 }
 
 void MicroBatchScheduler::on_report(NodeId id, MicroBatches of, Instant now) {

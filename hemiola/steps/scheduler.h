@@ -51,6 +51,8 @@ class MicroBatchScheduler {
   // Returns true if the step is open and no other node has claimed or leased any of them.
   bool claim(NodeId node, const Claim& claim, Instant now);
   void on_report(NodeId node, MicroBatches of, Instant now);
+  // The node has computed one micro-batch outside its tasks.
+  void on_audit_answer(NodeId node, Duration spent, Instant now);
   // The node has answered a revocation, and gives up the last `count` MicroBatches of its task.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
@@ -78,6 +80,7 @@ class MicroBatchScheduler {
     bool is_lease = false;    // no other node gets any of them, nor `last`
     bool is_revoked = false;  // the lease was revoked, and the node has not answered yet
     bool is_shared = false;   // other nodes may be given `last` too
+    bool is_delayed = false;  // by an audit, so it says nothing about the round trip
   };
   struct Node {
     bool is_idle = false;
@@ -105,8 +108,7 @@ class MicroBatchScheduler {
   double seconds_of(const Node& node, size_t count = 1) const;
   double seconds_each(const Node& node) const;
   double micro_batches_within(const Node& node, double time) const;
-  // `took` is the time from the assignment to the claim.
-  void measure(Node& node, const Claim& claim, Duration took, Instant now);
+  void measure(Node& node, const Task& task, const Claim& claim, Instant now);
   void plan_next_step(uint32_t count);
   Instant expected_finish(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;

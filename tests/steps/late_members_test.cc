@@ -210,6 +210,28 @@ TEST(LateMembers, A_large_model_keeps_most_of_its_speed_on_machines_that_are_pre
   EXPECT_GT(speed_of_large_model(3), speed_of_large_model(0));  // with less memory, and with none
 }
 
+// The audit begins when the newcomer has caught up, which may be anywhere in the others' step.
+TEST(LateMembers, The_audit_of_a_newcomer_does_not_cost_a_slow_node_its_share) {
+  constexpr size_t kSlow = 1;
+  for (int loading_ms = 0; loading_ms < 1000; loading_ms += 50) {
+    FleetJob job{.machines = {{}, {.speed = 0.25}, {.speed = 0.5, .comes_later = true}},
+                 .values = 64,
+                 .noise = 0,
+                 .settings = {"cluster.admit=all"}};
+    job.before_work = [&](hemiola::Run& run, size_t, FleetWork work) {
+      if (work == FleetWork::loading) run.spend(1e-3 * loading_ms);
+    };
+    UnequalFleet::run(job, [&](UnequalFleet& fleet) {
+      admit_newcomer(fleet);
+      for (int step = 0; step < 10; ++step) {
+        const uint64_t before = fleet.computed_by(kSlow);
+        fleet.measure(0, 1);
+        EXPECT_GT(fleet.computed_by(kSlow), before) << loading_ms << " ms, step " << step;
+      }
+    });
+  }
+}
+
 // The newcomer's uplink would need 20 s for an all-reduce of the momentum.
 TEST(Joins, Under_diloco_the_momentum_travels_with_the_state) {
   const FleetJob job{.machines = {{}, {}, {.up = 25'000, .down = 400'000, .comes_later = true}},
