@@ -232,6 +232,22 @@ struct NodeData {
   }
 };
 
+// Declares the task's tables, describes the job to `run`, and returns the blocks of an epoch.
+BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
+                           const TrainerNotes& notes) {
+  const Task& task = *loaded.task;
+  declare_task(run, loaded);
+  Description description = description_of(job, loaded, notes);
+  // Computing the merge plan reads all data, and a node uses only the plan of its first worker.
+  if (job.engine.merges() && run.id() % job.engine.workers() == 0)
+    description.merge = task.merge_plan();
+  run.describe(std::move(description));
+
+  BlockPlan blocks = task.plan(run.planned_workers());
+  blocks.looks_ahead = task.looks_ahead();
+  return blocks;
+}
+
 }  // namespace
 
 TrainingPlan training_plan(const Job& job, const LoadedTask& loaded) {
@@ -250,21 +266,6 @@ Config config_for(const Job& job, Config config) {
                .epochs = job.train.epochs,
                .check_resume = [job](const Manifest& from) { require_compatible(from, job); }};
   return config;
-}
-
-BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
-                           const TrainerNotes& notes) {
-  const Task& task = *loaded.task;
-  declare_task(run, loaded);
-  Description description = description_of(job, loaded, notes);
-  // Computing the merge plan reads all data, and a node uses only the plan of its first worker.
-  if (job.engine.merges() && run.id() % job.engine.workers() == 0)
-    description.merge = task.merge_plan();
-  run.describe(std::move(description));
-
-  BlockPlan blocks = task.plan(run.planned_workers());
-  blocks.looks_ahead = task.looks_ahead();
-  return blocks;
 }
 
 void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {

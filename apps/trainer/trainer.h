@@ -32,11 +32,6 @@ struct TrainerNotes {
   std::string why_scheme = {};  // a clause; empty unless the data have changed the scheme
 };
 
-// Declares the task's tables, describes the job to `run`, and returns the blocks of an epoch. This
-// is the first part of train(), for callers with a loop of their own.
-BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
-                           const TrainerNotes& notes = {});
-
 // Runs one worker's training loop. `job` and `loaded` must live until the run has ended.
 void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes = {});
 

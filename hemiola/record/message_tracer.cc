@@ -64,7 +64,6 @@ void MessageTracer::on_message(const Envelope& message, Instant now) {
   if (size < kLargeMessageBytes) return;
   const Instant first_byte = std::max(resumed_at_, sent + *link.shortest_transit);
   link.transfers.add(first_byte, now, size);
-  all_transfers_.add(first_byte, now, size);
 }
 
 void MessageTracer::after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) {
@@ -98,8 +97,6 @@ void MessageTracer::describe_links(ProcessRecord& process) const {
     peer.transfer_seconds = link.transfers.busy.seconds();
     peer.transfer_bytes = static_cast<double>(link.transfers.bytes);
   }
-  process.transfer_seconds = all_transfers_.busy.seconds();
-  process.transfer_bytes = static_cast<double>(all_transfers_.bytes);
 }
 
 }  // namespace hemiola::record

@@ -74,7 +74,6 @@ class MessageTracer final : public EventObserver {
   std::vector<Suspension> suspensions_;
   ProcessUsage sent_;
   std::map<NodeId, IncomingLink> links_;
-  Transfers all_transfers_;  // over all incoming links together
 };
 
 }  // namespace hemiola::record

@@ -48,8 +48,6 @@ void combine(ProcessRecord& into, ProcessRecord later) {
   into.last_began = later.last_began;
   into.processes += later.processes;
   for (const auto& [node, peer] : later.peers) into.peers[node].add(peer);
-  into.transfer_seconds += later.transfer_seconds;
-  into.transfer_bytes += later.transfer_bytes;
   into.step_times.add(later.step_times);
   add_hot_rows(into.hot_rows, later.hot_rows);
   into.fetch_seconds += later.fetch_seconds;
@@ -122,10 +120,8 @@ void StepTimes::add(const StepTimes& other, double factor) {
   checking_seconds += factor * other.checking_seconds;
   micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
   if (other.micro_batches_at_once > 0) micro_batches_at_once = other.micro_batches_at_once;
-  blocks += factor * other.blocks;
   stalls += factor * other.stalls;
   longest_stall = std::max(longest_stall, other.longest_stall);
-  if (samples.empty()) samples = other.samples;
 }
 
 void Interval::add(const Interval& other) {
@@ -220,18 +216,10 @@ RunRecord RunRecord::last_attempt() const {
       resumed_at = std::max(resumed_at, later.began);
     }
   }
-  const auto examples_in = [](const RunRecord& run) {
-    double examples = 0;
-    for (const ProcessRecord& process : run.processes) examples += process.total().examples;
-    return examples;
-  };
   RunRecord attempt = *this;
-  const double all_examples = examples_in(*this);
-  if (resumed_at == 0 || !(all_examples > 0)) return attempt;
+  if (resumed_at == 0) return attempt;
   std::erase_if(attempt.processes,
                 [&](const auto& process) { return process.ended < resumed_at + kRounding; });
-  const double share = examples_in(attempt) / all_examples;
-  attempt.facts.epochs = static_cast<uint32_t>(std::lround(share * facts.epochs));
   return attempt;
 }
 

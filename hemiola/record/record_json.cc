@@ -47,13 +47,8 @@ constexpr NumberField<StepTimes> kStepFields[] = {
     {"checking_seconds", &StepTimes::checking_seconds},
     {"micro_batches_per_step", &StepTimes::micro_batches_per_step},
     {"micro_batches_at_once", &StepTimes::micro_batches_at_once},
-    {"blocks", &StepTimes::blocks},
     {"stalls", &StepTimes::stalls},
     {"longest_stall", &StepTimes::longest_stall}};
-constexpr NumberField<ProcessRecord> kTotalFields[] = {
-    {"transfer_seconds", &ProcessRecord::transfer_seconds},
-    {"transfer_bytes", &ProcessRecord::transfer_bytes},
-    {"fetch_seconds", &ProcessRecord::fetch_seconds}};
 
 // Writing.
 
@@ -136,7 +131,6 @@ Json step_times_json(const StepTimes& times) {
   Json::Object json;
   for (const auto& field : kStepFields)
     json.emplace_back(field.name, rounded(times.*field.member, 6));
-  add_column(json, "samples", times.samples, [](double seconds) { return seconds; });
   return json;
 }
 
@@ -183,7 +177,6 @@ Json facts_json(const RunFacts& facts) {
                       {"replicas_lost", facts.replicas_lost},
                       {"final_metrics", std::move(final_metrics)},
                       {"micro_batches", facts.micro_batches},
-                      {"sums_in_float32", facts.sums_in_float32},
                       {"dense_values", facts.dense_values},
                       {"tables", std::move(tables)},
                       {"machines", std::move(machines)},
@@ -363,7 +356,6 @@ RunFacts facts_in(const Fields& fields) {
                  .rows_lost = fields.large_whole("rows_lost"),
                  .replicas_lost = fields.whole("replicas_lost"),
                  .micro_batches = fields.flag("micro_batches"),
-                 .sums_in_float32 = fields.flag("sums_in_float32"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {
     // JSON has null in place of a number that is not finite.
@@ -429,8 +421,7 @@ Json to_json(const ProcessRecord& process, uint32_t from_interval, bool with_inc
   add_column(json, "memory_bytes", intervals, [](auto& in) { return in.memory_bytes; });
   json.emplace_back("metrics", metrics_json(intervals));
   json.emplace_back("peers", peers_json(process.peers));
-  for (const auto& field : kTotalFields)
-    json.emplace_back(field.name, amount_json(process.*field.member));
+  json.emplace_back("fetch_seconds", amount_json(process.fetch_seconds));
   json.emplace_back("step_times", step_times_json(process.step_times));
   json.emplace_back("hot_rows", std::move(hot_rows));
   json.emplace_back("incidents", std::move(incidents));
@@ -449,11 +440,9 @@ ProcessRecord process_from_json(const Json& json, const std::string& place) {
                         .last_began = fields.number("last_began", kMaxSeconds)};
   read_intervals(fields, process);
   process.peers = peers_in(fields.nested(fields["peers"]));
-  for (const auto& field : kTotalFields) process.*field.member = fields.number(field.name);
+  process.fetch_seconds = fields.number("fetch_seconds");
   const Fields times = fields.nested(fields["step_times"]);
   for (const auto& field : kStepFields) process.step_times.*field.member = times.number(field.name);
-  times.column("samples", kMaxIntervals,
-               [&](size_t, double seconds) { process.step_times.samples.push_back(seconds); });
   for (const Json& element : fields.list("hot_rows")) {
     const Fields row = fields.nested(element);
     process.hot_rows.push_back({row.text("table"), row.large_whole("key"), row.number("seconds")});

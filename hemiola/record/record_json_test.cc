@@ -15,7 +15,6 @@ RunRecord record_with_every_field() {
   process.peers[1] = {1, 2, 3, 4, 5, 6};
   process.hot_rows = {{"users", UINT64_MAX, 0.5}};
   process.incidents = {{Incident::Kind::left, 1.5, 7, 0.25}};
-  process.step_times.samples = {0.01, 0.02};
   Interval& interval = process.interval(64);
   interval.metrics["gain"] = {2.01, -3.5, 2};
   interval.workers[0][Activity::waiting] = interval.workers[0].waited_for[1] = 0.01;

@@ -9,7 +9,7 @@ namespace {
 // kShortestStall, in seconds, keeps ordinary scheduling delays from counting as stalls.
 constexpr double kStallFactor = 4, kShortestStall = 0.02;
 constexpr uint32_t kWarmUpSteps = 3;
-constexpr size_t kMaxSamples = 64, kMaxHotRows = 8;
+constexpr size_t kMaxHotRows = 8;
 
 }  // namespace
 
@@ -119,18 +119,6 @@ double WorkerMeter::close_step(StallDetector& detector, double examples) {
   return step.computed.seconds() - stall;
 }
 
-// Keeps the time of every k-th step. When there are too many samples, drops every other one and
-// doubles k.
-void WorkerMeter::sample_step(double seconds_per_example) {
-  if (++steps_ % steps_per_sample_ != 0) return;
-  std::vector<double>& samples = reading_.step_times.samples;
-  samples.push_back(seconds_per_example);
-  if (samples.size() < kMaxSamples) return;
-  for (size_t i = 0; i < kMaxSamples / 2; ++i) samples[i] = samples[2 * i + 1];
-  samples.resize(kMaxSamples / 2);
-  steps_per_sample_ *= 2;
-}
-
 void WorkerMeter::end_step(size_t examples, Instant now, size_t count) {
   const std::lock_guard lock(mutex_);
   advance(now);
@@ -139,7 +127,6 @@ void WorkerMeter::end_step(size_t examples, Instant now, size_t count) {
   open_.usage.examples += size;
   open_.usage.steps += static_cast<double>(count);
   step_.computed = std::max(step_.computed, time_on_device_);
-  sample_step(step_.computed.seconds() / size);
   follows_micro_batch_ = true;
   const double seconds = close_step(step_stalls_, size);
   if (!step_stalls_.is_warm()) return;
@@ -171,11 +158,6 @@ void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, 
 void WorkerMeter::set_time_on_device(Duration time) {
   const std::lock_guard lock(mutex_);
   time_on_device_ = time;
-}
-
-void WorkerMeter::count_block() {
-  const std::lock_guard lock(mutex_);
-  ++reading_.step_times.blocks;
 }
 
 void WorkerMeter::add_own_time(double StepTimes::* part, Duration time) {

@@ -67,7 +67,6 @@ class WorkerMeter {
   void set_time_on_device(Duration time);
   // Excludes the computing since the previous step, such as an evaluation, from the step times.
   void forget_step();
-  void count_block();
   void add_own_time(double StepTimes::* part, Duration time);
   Duration computed_in_step(Instant now);
 
@@ -103,8 +102,6 @@ class WorkerMeter {
   Instant withdraw_call();
   // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
-  // Keeps the time per example of up to 64 evenly spaced steps.
-  void sample_step(double seconds_per_example);
 
   // The default is the initial length of the record's intervals.
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
@@ -121,7 +118,6 @@ class WorkerMeter {
   // Set when end_step() ends a step, and cleared by begin_micro_batch() and forget_step().
   bool follows_micro_batch_ = false;
   StallDetector step_stalls_, optimizer_stalls_;
-  uint64_t steps_ = 0, steps_per_sample_ = 1;
   Reading reading_;
 };
 

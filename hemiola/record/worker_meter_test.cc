@@ -76,8 +76,7 @@ TEST(WorkerMeter, The_time_between_steps_is_attributed_to_the_optimizer) {
   meter.read_at(10'000);
   const StepTimes& times = meter.last.step_times;
   EXPECT_NEAR(times.optimizer_seconds / times.optimizer_steps, 0.003, 1e-9);
-  EXPECT_NEAR(times.samples.at(31), 0.007 / 16, 1e-9);
-  EXPECT_LE(times.samples.size(), 64u);
+  EXPECT_NEAR(times.seconds / times.examples, 0.007 / 16, 1e-9);
 }
 
 // The program launches a micro-batch in 5 ms, and the device takes 100. After every third one the

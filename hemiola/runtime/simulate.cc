@@ -136,7 +136,6 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
   if (setup.settings.rotates() || setup.settings.merges()) options.loop_ns_per_byte = 1;
   options.loop_ns_per_byte = simulation.ns_per_byte.value_or(options.loop_ns_per_byte);
   options.loop_cost_per_message = nanoseconds(std::llround(1e9 * simulation.seconds_per_message));
-  options.hand_over = microseconds(1);
   if (simulation.miniature.dense_scale != 1 || simulation.miniature.row_scale != 1) {
     options.modelled_size = std::bind_front(full_size, simulation.miniature);
   }
@@ -369,7 +368,6 @@ Result simulate(const Config& config, const Program& program) {
   const Simulation::Miniature& miniature = config.simulation.miniature;
   Chunking& chunking = setup.settings.config().sync.average.chunking;
   if (miniature.chunk_values > 0) chunking.values = miniature.chunk_values;
-  if (miniature.window > 0) chunking.window = miniature.window;
   return runtime::Simulator(setup, program.work).run();
 }
 

@@ -49,11 +49,8 @@ struct Simulation {
     // How many floats each float of a gradient or a replica stands for.
     double dense_scale = 1;
     double row_scale = 1;  // the same for rows of tables
-    // How many floats of a replica or a gradient go into one message (`chunk_values`), and how many
-    // such messages may be under way on a link when replicas are averaged (`window`). With 0 they
-    // are as in a real run.
+    // How many floats of a replica or a gradient go into one message; 0 as in a real run.
     uint32_t chunk_values = 0;
-    uint32_t window = 0;
   };
 
   double ns_per_example = 100;        // the virtual time that Run::step() charges for each example

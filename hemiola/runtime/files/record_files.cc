@@ -45,8 +45,6 @@ record::RunFacts facts_of(const EngineConfig& config, const Declarations& declar
                          .nodes = config.cluster.nodes,
                          .micro_batches = declared.exact_steps().has_value(),
                          .dense_values = declared.dense_values()};
-  facts.sums_in_float32 =
-      declared.exact_steps() && declared.exact_steps()->precision == SumPrecision::float32;
   const Description& description = declared.description();
   if (description.kind != Description().kind) facts.model = description.kind;
   for (const DeclaredTable& table : declared.tables()) {
@@ -184,7 +182,7 @@ void RecordFiles::write_result(const Summary& summary) {
   write_last([&](record::RunFacts& facts) {
     using State = record::RunFacts::State;
     facts.state = summary.totals.ended_early ? State::stopped : State::finished;
-    // A replay pays for the end of each epoch, which other records do not have.
+    // A program without a loop over epochs has one record, which is no epoch.
     facts.epochs = summary.totals.has_epoch_loop ? static_cast<uint32_t>(summary.epochs.size()) : 0;
     facts.refused = summary.refused;
     facts.rows_lost = summary.totals.history.rows.lost();

@@ -147,7 +147,6 @@ void BlockPass::finish_block(WorkerGeneration& generation, double examples) {
   finished_.back().safe_point = UINT64_MAX;
   finished_.back().safe_point = generation.state->request_safe_point(false);
   generation.watch_memory();
-  if (examples > 0) generation.meter.count_block();
   display_.after_block(examples, sums_.empty() ? 0 : sums_[0]);
   if (!block.timed) return;
   const Duration took = generation.port.now() - block.began;

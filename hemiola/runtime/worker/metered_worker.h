@@ -38,9 +38,6 @@ class MeteredWorker {
   void set_time_on_device(Duration time) const {
     if (meter_) meter_->set_time_on_device(time);
   }
-  void count_block() const {
-    if (meter_) meter_->count_block();
-  }
 
   // Runs a pause between two steps or epochs, and tells the record how long it took.
   void measure_pause(const std::function<void()>& pause, bool averages = false) const {

@@ -116,12 +116,10 @@ struct Peer {
 };
 
 // How long the computing took in the steps of a process, without the time spent in calls to
-// Hemiola. `seconds` excludes stalls (Activity::stalled), whereas `samples` includes them.
+// Hemiola. `seconds` excludes stalls (Activity::stalled).
 struct StepTimes {
   double examples = 0;
   double seconds = 0;
-  // The seconds per example of up to 64 steps that are spread evenly over the run.
-  std::vector<double> samples;
   // Only for loops over micro-batches, as in PyTorch: the number of the job's whole batches from
   // this process's first micro-batch to its last.
   double batches = 0;
@@ -138,11 +136,9 @@ struct StepTimes {
   // How many the process could take at once. In a sum, it is that of the last one that computed
   // any.
   double micro_batches_at_once = 0;
-  double blocks = 0;         // how many blocks were trained on
   double stalls = 0;         // the number of steps that have stalled
   double longest_stall = 0;  // in seconds
 
-  // Adds the totals. The samples of `other` are taken only if this object has none.
   void add(const StepTimes& other, double factor = 1);
 };
 
@@ -187,9 +183,6 @@ struct ProcessRecord {
   std::vector<Interval> intervals;
 
   std::map<uint32_t, Peer> peers;  // by node
-  // As in Peer, but for all links together: a time in which several were busy counts once.
-  double transfer_seconds = 0;
-  double transfer_bytes = 0;
   StepTimes step_times;
   std::vector<HotRow> hot_rows;
   double fetch_seconds = 0;         // time blocked while fetching rows, in hot_rows or not
@@ -259,7 +252,6 @@ struct RunFacts {
   // `micro_batches` is true if the program uses ExactSteps. `dense_values` is the number of
   // parameters that every worker holds in full.
   bool micro_batches = false;
-  bool sums_in_float32 = false;  // those gradients are summed as floats, and not in fixed point
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;
   std::vector<MachineFacts> machines;   // empty unless the job has several
@@ -280,7 +272,7 @@ struct RunRecord {
   // The incidents of all processes, in order of time.
   std::vector<Incident> incidents() const;
   // The part since the run was last resumed, which is all of it if it never was. The settings in
-  // `facts` describe only that part. Its number of epochs is estimated from its examples.
+  // `facts` describe only that part.
   RunRecord last_attempt() const;
   // Adds a process's measurements, which replace older ones of the same process. Adding the same
   // one again changes nothing.
