@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(hemiola VERSION 0.5.0 LANGUAGES CXX)
+project(hemiola VERSION 0.6.0 LANGUAGES CXX)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
   message(FATAL_ERROR "Hemiola needs GCC 16, but ${CMAKE_CXX_COMPILER} is GCC "
     "${CMAKE_CXX_COMPILER_VERSION}. Name a newer one in CXX, or activate the environment of "

@@ -1,7 +1,7 @@
 # Programs on the installed library; docs/guides/own-programs.md explains them.
 cmake_minimum_required(VERSION 4.4)
 project(examples CXX)
-find_package(hemiola 0.5 REQUIRED)
+find_package(hemiola 0.6 REQUIRED)
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)

@@ -218,7 +218,7 @@ def test_the_package_has_the_program_the_public_headers_and_the_engine(prefix):
     assert headers(prefix / "include") == headers(ROOT / "include")
     assert {path.stem.removeprefix("libhemiola_") for path in prefix.rglob("*.a")} == {
         path.parent.name for path in ROOT.glob("hemiola/*/folder.cmake")}
-    assert "0.5." in call(prefix / "bin/hemiola", "--version")
+    assert "0.6." in call(prefix / "bin/hemiola", "--version")
 
 
 def test_the_installed_headers_are_self_contained(prefix):
