@@ -10,9 +10,10 @@ scripts/build.sh hemiola
 scripts/python_env.sh quick
 [ "$name" = quick ] || scripts/python_env.sh "$name"
 
-# auditwheel cannot bundle libraries for a glibc that is newer than itself.
+# The libraries of a newer system may need a newer glibc, or even one that auditwheel does not know.
 bundle() {
   scripts/bundle_wheel.sh build/wheel/raw/*.whl build/dist && return
+  scripts/bundle_wheel.sh build/wheel/raw/*.whl build/dist auto && return
   grep -q "too-recent versioned symbols" build/wheel.log && cp build/wheel/raw/*.whl build/dist &&
     echo "wheel.sh: auditwheel cannot bundle this system's libraries, so other machines need" \
       "the same system and scripts/setup.sh to use the wheel" >&3
