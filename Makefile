@@ -23,7 +23,7 @@ picture: demo  # the pictures of the README and of the demo's report
 docs:          # the documentation site, in build/site
 	scripts/docs.sh
 
-bench:         # the short benchmarks, or ARGS="tables --runs 3"; needs an idle machine and root
+bench:         # the short benchmarks, or ARGS="many_tables --runs 3"; as root, while idle
 	scripts/setup.sh --dev && scripts/build.sh && scripts/wheel.sh all
 	build/env/all/bin/python bench/run.py $(ARGS)
 

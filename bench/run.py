@@ -7,7 +7,8 @@ A benchmark is a command that prints, among text for people, lines of the form
 
 The goal of a figure is what we wanted, and a missed goal is only shown. Its baseline is what we
 have measured. The exit code is 1 if a command has failed, or if a figure is missing or has
-regressed from its baseline. The output of each run is kept in bench-results/.
+regressed from its baseline. A benchmark that lacks its data prints a line that begins with
+"Skipped", and may then leave figures out. The output of each run is kept in bench-results/.
 """
 
 import argparse
@@ -18,18 +19,17 @@ import subprocess
 import sys
 import tomllib
 from collections import defaultdict
-from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
-TOLERANCE = 0.1
 SHORT_MINUTES = 5
 
 
 class Figure(NamedTuple):
     goal: str  # such as ">= 85" or "<= 1.3", which also says in which direction it is better
     baseline: float | None = None
+    tolerance: float = 0.1  # a share of the baseline; a figure with little noise has less
 
     def shortfall(self, value: float, reference: float) -> float:
         """By how much `value` is worse than `reference`."""
@@ -43,7 +43,7 @@ class Figure(NamedTuple):
         if self.baseline is None:
             return True
         scale = max(abs(self.baseline), float(self.goal[2:]) if self.goal[:2] == "<=" else 0)
-        return self.shortfall(value, self.baseline) <= TOLERANCE * scale
+        return self.shortfall(value, self.baseline) <= self.tolerance * scale
 
 
 class Benchmark(NamedTuple):
@@ -68,13 +68,14 @@ def run(command: str, log: Path) -> tuple[bool, str]:
     return done.returncode == 0, log.read_text()
 
 
-def judge(figures: dict[str, Figure], outputs: Iterable[str]) -> list[str]:
+def judge(figures: dict[str, Figure], output: str) -> list[str]:
     """Prints a table of all results, and returns what is wrong with them."""
     results = defaultdict(list)
-    for output in outputs:
-        for name, value, unit in re.findall(r"^RESULT (\S+) (\S+) (\S+)$", output, re.MULTILINE):
-            results[name, unit].append(float(value))
-    faults = [f"{name} is missing" for name in figures if name not in dict(results.keys())]
+    for name, value, unit in re.findall(r"^RESULT (\S+) (\S+) (\S+)$", output, re.MULTILINE):
+        results[name, unit].append(float(value))
+    expected = () if re.search("^Skipped", output, re.MULTILINE) else figures
+    printed = {name for name, _ in results}
+    faults = [f"{name} is missing" for name in expected if name not in printed]
     for (name, unit), values in results.items():
         median = statistics.median(values)
         line = f"{name:48} {median:8.4g} {unit:10}"
@@ -82,7 +83,7 @@ def judge(figures: dict[str, Figure], outputs: Iterable[str]) -> list[str]:
             line += f" ({min(values):.4g} to {max(values):.4g})"
         if figure := figures.get(name):
             line += f"  goal {figure.goal} {'met' if figure.meets_goal(median) else 'missed'}"
-            line += "" if figure.baseline is None else f", baseline {figure.baseline}"
+            line += f", baseline {'none' if figure.baseline is None else figure.baseline}"
             if not figure.keeps_baseline(median):
                 faults.append(f"{name} has regressed from {figure.baseline} to {median:.4g}")
         print(line)
@@ -106,7 +107,7 @@ def main() -> int:
         runs = [run(benchmarks[name].command, ROOT / f"bench-results/{name}-{number}.txt")
                 for number in range(1, arguments.runs + 1)]
         print(f"\n== the figures of {name}")
-        found = judge(benchmarks[name].figures, [output for _, output in runs])
+        found = judge(benchmarks[name].figures, "".join(output for _, output in runs))
         has_failed = not all(is_success for is_success, _ in runs)
         faults += [f"{name}: {fault}" for fault in (["it has failed"] if has_failed else found)]
     print("", *faults or ["No figure has regressed."], sep="\n")

@@ -105,7 +105,7 @@ int main() {
     const LibsvmFile test = read_libsvm(a9a + ".t.zst", {.classes = train.classes});
     measure("a9a", train.examples, test.examples, 3);
   } else {
-    std::printf("no %s.zst: skipped\n", a9a.c_str());
+    std::printf("Skipped a9a, because there is no %s.zst.\n", a9a.c_str());
   }
   {
     const GeneratedExamples generated = make_clicks({});

@@ -110,9 +110,9 @@ def main():
         elif name == "frame":
             frame_memory()
         elif name != "large" and not args.data.exists():
-            print(f"{name} is skipped: there are no data in {args.data} (--data)")
+            print(f"Skipped {name}, because there are no data in {args.data} (--data)")
         elif name == "words" and not importlib.util.find_spec("gensim"):
-            print(f"{name} is skipped: it needs gensim from conda-forge")
+            print(f"Skipped {name}, because it needs gensim from conda-forge")
         else:
             repeats = 1 if name == "large" else args.repeats
             compare(name, getattr(tasks, name)(args.data), repeats)

@@ -4,7 +4,7 @@ Importing PyTorch for each node would take longer than many of the jobs train. T
 process must not call backward(), because PyTorch cannot fork after that.
 
 Each forked process starts an agent of its own, and takes the place of the node that this agent
-starts. So the nodes talk over TCP, and nothing replaces a killed one unless the benchmark does.
+starts. So the nodes talk over TCP.
 """
 
 import contextlib
@@ -32,9 +32,7 @@ import torch._dynamo  # the first optimizer of each node would import it
 from hemiola._base.program import PROGRAM
 from jobs import ROOT, TIMEOUT_S, Event, _free_port
 from report import Report
-from worker import log
 
-sys.path.append(str(ROOT / "bench"))  # for the helpers of the benchmarks in other folders
 torch.set_num_threads(1)
 
 SCHEMES = ["diloco", "gossip", "groups", "backup_workers"]
@@ -58,7 +56,7 @@ class Node(NamedTuple):
     def join(self, model: torch.nn.Module, optimizer: torch.optim.Optimizer,
              state: Sequence[Any] = (), **options: Any) -> hemiola.torch.Run:
         return hemiola.torch.join(model, optimizer, state, folder="run", settings=self.settings,
-                                  quiet=True, _events_file="engine.jsonl", **options)
+                                  quiet=True, **options)
 
 
 def _end_with_parent() -> None:
@@ -94,7 +92,7 @@ class Nodes:
         for rank, namespace in enumerate(self._namespaces):
             self._fork(functools.partial(self._train_under_agent, rank), namespace)
         for _ in range(self._count - len(self._namespaces)):
-            self.add()
+            self._fork(self._train_under_agent)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -103,25 +101,12 @@ class Nodes:
             process.join()
         self._temporary.cleanup()
 
-    def add(self) -> None:
-        """Starts another node, which gets the lowest free rank."""
-        self._fork(self._train_under_agent)
-
-    def kill(self, rank: int) -> None:
-        pid = self.events("started", rank=rank)[-1]["pid"]
-        process, = (process for process in self._processes if process.pid == pid)
-        self._processes.remove(process)
-        process.kill()
-        process.join()
-
     def events(self, kind: str, **fields: Any) -> list[Event]:
         """The events that the nodes have written with worker.log(), and that have these fields."""
         wanted = (fields | {"kind": kind}).items()
-        return [event for event in self._lines_of("events.jsonl") if wanted <= event.items()]
-
-    def engine_events(self, kind: str) -> list[Event]:
-        """The events of Hemiola itself (docs/reference/events.md)."""
-        return [event for event in self._lines_of("engine.jsonl") if event["event"] == kind]
+        path = self._folder / "events.jsonl"
+        lines = path.read_text().split("\n")[:-1] if path.exists() else []
+        return [event for event in map(json.loads, lines) if wanted <= event.items()]
 
     def summary(self) -> dict[str, Any]:
         return json.loads((self._folder / "run/summary.json").read_text())
@@ -139,16 +124,11 @@ class Nodes:
             time.sleep(0.1)
 
     def wait_for_end(self) -> None:
-        """Waits until all nodes that were not killed have ended with the exit code 0."""
+        """Waits until all nodes have ended with the exit code 0."""
         self.wait_until(lambda: all(code == 0 for code in self._exit_codes()))
 
     def _exit_codes(self) -> list[int | None]:
         return [process.exitcode for process in self._processes]
-
-    def _lines_of(self, name: str) -> list[Event]:
-        path = self._folder / name
-        lines = path.read_text().split("\n")[:-1] if path.exists() else []
-        return [json.loads(line) for line in lines]
 
     def _fork(self, work: Callable[[], None], namespace: str | None = None) -> None:
         def run() -> None:
@@ -170,8 +150,8 @@ class Nodes:
         settings = [f"{key}={value}" for key, value in self._settings.items()
                     if not key.startswith("sync.")]  # those depend on the scheme of join()
         os.execve(PROGRAM, [PROGRAM, "run", "--started-by=the benchmark", f"-n{self._count}",
-                            f"--listen={self._address}", "--out=run", "--events=engine.jsonl",
-                            "cluster.admit=all", *settings, sys.executable, "-Sc", _STAND_IN],
+                            f"--listen={self._address}", "--out=run", "cluster.admit=all",
+                            *settings, sys.executable, "-Sc", _STAND_IN],
                   os.environ | {"HEMIOLA_TOKEN": self._token})
 
     def _train_under_agent(self, rank: int | None = None) -> None:
@@ -192,7 +172,6 @@ class Nodes:
 
     def _train_as(self, rank: int) -> None:
         os.environ["HEMIOLA_NODE"] = str(rank)  # for log()
-        log("started")
         self._train(Node(rank, self._settings))
 
 

@@ -36,7 +36,6 @@ from worker import log
 LETTERS, CONTEXT, WIDTH, HEADS, LAYERS = 27, 32, 64, 4, 2
 MICRO_BATCH_SIZE, BATCH_SIZE = 8, 32
 WARM_UP = 0.05  # the fraction of the steps in which the learning rate rises
-# The permitted excess loss over exact steps, in percent.
 CONTROLS = {"never": "gossip(1000000)"}
 
 
