@@ -22,8 +22,8 @@ These cases train at real size, with 8 micro-batches of 256 tokens in a step:
     25m_alone    one worker, against the plain loop
 
 It needs a Python that has Hemiola and PyTorch, and two idle cores. The first three cases and `kill`
-set CPU quotas, which requires root. torchft is installed into build/bench-torchft when it is first
-needed.
+set CPU quotas, which requires root. torchft is compiled into build/bench-torchft when it is first
+needed, which takes Rust and protoc.
 """
 
 import argparse

@@ -35,15 +35,20 @@ class Step(NamedTuple):
 
 
 def install_torchft() -> None:
-    """Installs torchft into a folder of its own, where it uses the PyTorch of this Python."""
+    """Installs torchft into a folder of its own, where it uses the PyTorch of this Python.
+
+    It has no wheel for Python 3.14, and its PyO3 compiles for that only with the stable ABI.
+    """
     if (TORCHFT / "torchft").exists():
         return
     pip = [sys.executable, "-m", "pip", "install", "-q", "--target", str(TORCHFT)]
+    environment = os.environ | {"PYO3_USE_ABI3_FORWARD_COMPATIBILITY": "1"}
     # torchft cannot be imported with later versions of OpenTelemetry.
     telemetry = ["opentelemetry-sdk==1.39.0", "opentelemetry-exporter-otlp-proto-http==1.39.0"]
     for packages in (telemetry, ["--no-deps", "torchft==0.2.0"]):
-        if subprocess.run([*pip, *packages], check=False).returncode != 0:
-            raise RuntimeError(f"pip could not install torchft into {TORCHFT}")
+        if subprocess.run([*pip, *packages], env=environment, check=False).returncode != 0:
+            raise RuntimeError(f"pip could not install torchft into {TORCHFT}. It needs Rust and "
+                               "protoc, from Debian's protobuf-compiler.")
 
 
 def best_split(speeds: Sequence[float]) -> list[int]:
