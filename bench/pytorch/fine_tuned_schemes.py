@@ -98,9 +98,15 @@ def main() -> int:
     report = Report()
     print(f"Before training, the loss is {task.validation_loss():.4f}.")
     for seed in range(1, args.seeds + 1):
+        outcomes = {}
         for scheme in args.cases:
             with reporting_failure(report):
-                report_outcome(report, scheme, seed, outcome_of(task, scheme, seed))
+                outcomes[scheme] = outcome_of(task, scheme, seed)
+                report_outcome(report, scheme, seed, outcomes[scheme])
+        if exact := outcomes.pop("exact", None):
+            for scheme, outcome in outcomes.items():
+                excess = 100 * (outcome.loss / exact.loss - 1)
+                report.result(result_name(scheme, "excess_loss"), excess, "%")
     return 0 if report.is_success else 1
 
 

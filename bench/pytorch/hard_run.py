@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Does a real fine-tune survive everything at once, and how much of its machines' time does it use?
 
-    python bench/pytorch/hard_run.py [solo] [hemiola] [torchrun] [preemptions] [--steps 130]
+    python bench/pytorch/hard_run.py [solo] [hemiola] [torchrun] [--steps 130]
 
 The job (hard_run_job/) fine-tunes all 23 M parameters of MiniLM on Wikipedia text, with gradients
 of 8 bits. Its four machines (PLACES) are namespaces with their own disks, CPU quotas and links, and
@@ -14,13 +14,12 @@ As on GPUs, each process needs 30 s more for its first micro-batch. The fastest 
 in every micro-batch, and is replaced only after five minutes. Later all rented machines lose their
 power at once.
 
-    solo         `python train.py`, for the bits that the job must end with. It takes 20 minutes.
-    hemiola      the run above, which takes half an hour.
-    torchrun     25 minutes of torchrun's elastic DDP, on the same machines and under the same
-                 faults. It sends bf16, has short timeouts, and saves after every step. It gets what
-                 it needs: no NAT, a shared disk, and batches that are split by speed. Its
-                 rendezvous is not killed, and no bad machine joins.
-    preemptions  Hemiola without the troubles of GPUs, as release 0.4 was measured.
+    solo      `python train.py`, for the bits that the job must end with. It takes half an hour.
+    hemiola   the run above, which takes 45 minutes.
+    torchrun  35 minutes of torchrun's elastic DDP, on the same machines and under the same faults.
+              It sends bf16, has short timeouts, and saves after every step. It gets what it needs:
+              no NAT, a shared disk, and batches that are split by speed. Its rendezvous is not
+              killed, and no bad machine joins.
 
 The links have no added latency. A machine's time counts from when its first process has loaded the
 model until it is lost or hangs, and is weighted by its quota. (torchrun starts that process only
@@ -85,7 +84,6 @@ class Fleet:
     """The machines of one run. A subclass starts its system on them."""
 
     has_nat: bool
-    is_like_gpus = True
 
     def __init__(self, folder: Path, steps: int, network: Network, quotas: Quotas) -> None:
         self.folder, self.steps, self._network, self._quotas = folder, steps, network, quotas
@@ -101,7 +99,7 @@ class Fleet:
         self._order = itertools.count()
         self._environment = environment_for(folder) | {
             "HEMIOLA_TOKEN": secrets.token_hex(),
-            "WARM_UP_SECONDS": str(WARM_UP_SECONDS * self.is_like_gpus)}
+            "WARM_UP_SECONDS": str(WARM_UP_SECONDS)}
 
     def boot(self, place: str, has_job: bool) -> None:
         name = f"{place}{next(self._numbers[place])}" if place in RENTED else place
@@ -151,12 +149,11 @@ class Fleet:
                 since - 2 * REPLACEMENT_SECONDS < moment < at + 2 * REPLACEMENT_SECONDS)]
             losses.append((at, place))
 
-        if self.is_like_gpus:
-            hang_at, outage_at = 0.35 * self.planned, 0.9 * self.planned
-            self.at(hang_at, self.hang, "large")
-            replace_losses("large", hang_at, hang_at + HUNG_SECONDS)
-            for place in RENTED:
-                replace_losses(place, outage_at, outage_at)
+        hang_at, outage_at = 0.35 * self.planned, 0.9 * self.planned
+        self.at(hang_at, self.hang, "large")
+        replace_losses("large", hang_at, hang_at + HUNG_SECONDS)
+        for place in RENTED:
+            replace_losses(place, outage_at, outage_at)
         for seconds, place in losses:
             self.at(seconds, self.preempt, place)
             self.at(seconds + REPLACEMENT_SECONDS, self.add, place)
@@ -209,10 +206,6 @@ class HemiolaFleet(Fleet):
         torch.save(tokens.roll(2 * TOKENS), path)  # the same size, from another export
         self.start("stale", PROGRAM, "join", f"{self.machines['desk'].address}:{PORT}",
                    sys.executable, "train.py", self.steps)
-
-
-class PreemptedFleet(HemiolaFleet):
-    is_like_gpus = False
 
 
 class TorchrunFleet(Fleet):
@@ -318,11 +311,10 @@ def solo(report: Report, results: Path, steps: int) -> None:
     print(f"solo: the model's hash is {hash_of_model(folder)}")
 
 
-def hemiola(report: Report, results: Path, steps: int, name: str = "hemiola",
-            kind: type[Fleet] = HemiolaFleet) -> None:
-    with fleet_in(kind, results / name, steps) as fleet:
+def hemiola(report: Report, results: Path, steps: int) -> None:
+    with fleet_in(HemiolaFleet, results / "hemiola", steps) as fleet:
         seconds = fleet.run(limit=3 * fleet.planned)
-        report_time(report, name, fleet, seconds)
+        report_time(report, "hemiola", fleet, seconds)
         if not fleet.main or fleet.main.poll() != 0:
             return report.fail(f"the job has not succeeded; see {fleet.folder}/desk.log")
     told = (fleet.folder / "desk.log").read_text().splitlines()
@@ -330,7 +322,7 @@ def hemiola(report: Report, results: Path, steps: int, name: str = "hemiola",
         lines = [line for line in told if words in line]
         print(lines[0]) if lines else report.fail(f"the launcher has not said `{words}`")
     ours = hash_of_model(fleet.machines["desk"].disk)
-    print(f"{name}: the model's hash is {ours}")
+    print(f"hemiola: the model's hash is {ours}")
     if ours != hash_of_model(results / "solo"):
         report.fail("that is not the solo run's hash")
 
@@ -344,8 +336,7 @@ def torchrun(report: Report, results: Path, steps: int) -> None:
 
 
 def main() -> int:
-    cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun,
-             "preemptions": functools.partial(hemiola, name="preemptions", kind=PreemptedFleet)}
+    cases = {"solo": solo, "hemiola": hemiola, "torchrun": torchrun}
     args = parse_arguments(__doc__, cases, steps=130)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the machines are removed
     results = RESULTS / f"{args.steps}-steps"
