@@ -74,7 +74,7 @@ class Place(NamedTuple):
 PLACES = {"desk": Place(0.45, 1000), "large": Place(0.7, 1000), "medium": Place(0.35, 500, True),
           "small": Place(0.3, 300, True), "home": Place(0.2, 5, True), "stale": Place(0.2, 1000)}
 RENTED = ["large", "medium", "small"]
-WARM_UP_SECONDS, HUNG_SECONDS, REPLACEMENT_SECONDS = 30, 300, 10
+WARM_UP_SECONDS, HUNG_SECONDS, REPLACEMENT_SECONDS, CALM_SECONDS = 30, 300, 10, 300
 RESULTS = ROOT / "bench-results/hard_run"
 JOB = Path(__file__).with_name("hard_run_job")
 PORT = 7070
@@ -272,7 +272,7 @@ def report_time(report: Report, system: str, fleet: Fleet, seconds: float) -> No
               if event["machine"] not in ("home", "stale")]
     steps = [event for event in events if event["kind"] == "step"]
     if not steps:
-        return report.fail(f"{system} has not finished a step")
+        return report.result(f"{system}_steps_per_minute", 0, "1/min")
     ready_at = {event["machine"]: event["time"] for event in reversed(events)}
     end = steps[-1]["time"] if fleet.main and fleet.main.poll() == 0 else time.monotonic()
     offered = sum(cores(machine) * max(0, min(fleet.lost_at.get(machine, end), end) - began)
@@ -332,7 +332,13 @@ def torchrun(report: Report, results: Path, steps: int) -> None:
         seconds = fleet.run(limit=1.2 * fleet.planned)
         report_time(report, "torchrun", fleet, seconds)
         if fleet.main and fleet.main.poll():
-            report.fail(f"torchrun has given up; see {fleet.folder}/desk.log")
+            return report.fail(f"torchrun has given up; see {fleet.folder}/desk.log")
+        # On a slow host, a fault may cut every restart short. Then it must work once they stop.
+        calm_since = time.monotonic()
+        while not any(event["kind"] == "step" for event in lines_of(fleet.folder / "events.jsonl")):
+            if time.monotonic() > calm_since + CALM_SECONDS:
+                return report.fail(f"torchrun takes no step without faults; see {fleet.folder}")
+            time.sleep(1)
 
 
 def main() -> int:
