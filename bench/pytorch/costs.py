@@ -116,5 +116,4 @@ def memory(report: Report, quick: bool) -> None:
         print(f"  {name}: {peak / 1e6:.0f} MB, or plain PyTorch plus {beyond[name]:.2f} x the "
               "size of the parameters")
     report.result("memory_beyond_plain", beyond[names[pids[1]]], "x")
-    # A snapshot with AdamW's state adds 3.
     report.result("memory_beyond_plain_in_a_join", max(beyond.values()), "x")
