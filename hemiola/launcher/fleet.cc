@@ -85,7 +85,7 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
       connector_(
           token_, kLauncherName,
           address_.host.empty() ? net::Listener::none() : net::Listener::open(address_.text())),
-      packed_(pack_folder()),
+      packed_(pack_folder(flags)),
       shared_(options.shares_folder
                   ? std::optional<SharedFolder>(std::in_place, files_->pack_file(), options.command)
                   : std::nullopt),
@@ -114,11 +114,12 @@ Fleet::Fleet(const EngineConfig& config, const Flags& flags, const LaunchOptions
   if (awaits_takeover()) notice("waiting for the machines of the previous launcher");
 }
 
-PackNotices Fleet::pack_folder() const {
+PackNotices Fleet::pack_folder(const Flags& flags) const {
   if (!options_.shares_folder) return {};
   const std::string pack = files_->pack_file();
   if (auto adopted = is_from_copy_ ? adopt_pack_of_copy(pack) : std::nullopt) return *adopted;
-  return pack_working_folder(pack, options_.included, token_, !inherited_.processes.empty());
+  const bool continues = flags.resume || !inherited_.processes.empty();
+  return pack_working_folder(pack, options_.included, token_, continues);
 }
 
 // The machines of the lost launcher keep its paths and variables, so new ones must get the same.

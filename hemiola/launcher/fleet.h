@@ -67,7 +67,7 @@ class Fleet : private JobInputs {
   HostsState hosts(bool needs_all) const override;
 
   bool awaits_takeover() const { return !job_.has_had_attempt() && !roster_.processes().empty(); }
-  PackNotices pack_folder() const;
+  PackNotices pack_folder(const Flags& flags) const;
   void follow_progress();
   // Returns true if there may be more to send at once.
   bool send_bulk(Connection& to);

@@ -179,8 +179,9 @@ class FolderWalk {
     bytes_ += files.sizes[path] = size_of(path);
     if (bytes_ <= Listing::kMaxBytes && files.sizes.size() <= Listing::kMaxFiles) return;
     throw Error(fmt::format(
-        "--share sends at most {} in {} files, but this folder has more, such as {}; name large "
-        "data in .gitignore, and let each machine fetch it or read it at an absolute path",
+        "--share sends at most {} in {} files, but this folder has more, such as {}; name "
+        "earlier output and large data in .gitignore, and let each machine fetch those data or "
+        "read them at an absolute path",
         human_bytes(Listing::kMaxBytes), Listing::kMaxFiles, files.summary()));
   }
 

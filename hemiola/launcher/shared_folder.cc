@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <ranges>
+#include <set>
 
 #include "hemiola/agent/folder_copy.h"
 #include "hemiola/launcher/shared_files.h"
@@ -29,6 +31,10 @@ Hashes hashes_in(const std::string& pack) {
   Hashes hashes;
   for (const Listing::File& file : folder.listing().files) hashes[file.path] = file.hash;
   return hashes;
+}
+
+std::set<std::string> lines_in(const std::string& path) {
+  return text_in(path) | std::views::split('\n') | std::ranges::to<std::set<std::string>>();
 }
 
 bool has_token(const std::string& path, std::string_view content, const std::string& token) {
@@ -63,22 +69,25 @@ Listing write_pack(const std::string& pack, SharedFiles& files, const std::strin
 }  // namespace
 
 PackNotices pack_working_folder(const std::string& pack, const std::vector<std::string>& included,
-                                const std::string& token, bool takes_over) {
-  const auto earlier = takes_over && is_there(pack) ? std::optional(hashes_in(pack)) : std::nullopt;
-  const auto is_new = [&](const std::string& path) { return earlier && !earlier->contains(path); };
+                                const std::string& token, bool continues) {
+  // The list outlasts its launcher, whereas the pack remains only if that was killed.
+  const std::string list = pack + ".txt";
+  const auto listed = continues && is_there(list) ? std::optional(lines_in(list)) : std::nullopt;
+  const Hashes earlier = continues && is_there(pack) ? hashes_in(pack) : Hashes();
+  const auto is_new = [&](const std::string& path) { return listed && !listed->contains(path); };
   SharedFiles files = choose_shared_files(included, is_new);
   std::vector<std::string> changed;
   std::string names;
   for (const Listing::File& file : write_pack(pack, files, token).files) {
     names += file.path.text() + "\n";
-    if (earlier && !is_new(file.path) && earlier->at(file.path) != file.hash)
+    if (earlier.contains(file.path) && earlier.at(file.path) != file.hash)
       changed.push_back(file.path);
   }
-  publish_file(pack + ".txt", names);
+  publish_file(list, names);
   const size_t count = files.sizes.size();
   PackNotices notices{fmt::format("sharing {} file{} of {}: {}", count, count == 1 ? "" : "s",
                                   fs::current_path().string(), files.summary())};
-  if (count > kShownNames) notices.summary += "\n  the list is in " + pack + ".txt";
+  if (count > kShownNames) notices.summary += "\n  the list is in " + list;
   if (!files.left_out.empty()) {
     notices.reminder = "\n  --share leaves out " + first_few(files.left_out) +
                        "; if the program needs one of these, add --include PATH";
@@ -104,9 +113,12 @@ SharedFolder::SharedFolder(const std::string& pack, const std::vector<std::strin
   const auto listing = end ? read(job_.listing) : std::nullopt;
   if (!listing) throw Error("cannot read " + pack + "; delete it");
   job_.hash = hash_bytes(*listing);
+  listing_ = decode_as<Listing>(*listing).value_or(Listing());
+  // A machine looks for a program such as .venv/bin/python on its PATH if the whole path is absent.
+  if (!command.empty() && command[0].contains('/'))
+    job_.command[0] = fs::absolute(command[0]).lexically_normal();
   // The copies are in another place.
   const std::string here = fs::current_path() / "";
-  listing_ = decode_as<Listing>(*listing).value_or(Listing());
   for (std::string& word : job_.command) {
     if (word.starts_with(here) &&
         std::ranges::count(listing_.files, word.substr(here.size()),

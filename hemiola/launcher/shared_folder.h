@@ -16,10 +16,10 @@ struct PackNotices {
 };
 
 // Packs choose_shared_files(), except for those with a private key or with `token`. A launcher that
-// `takes_over` keeps to the paths of the previous pack, because the job has written its own output
-// into the folder since. Throws Error.
+// `continues` a run keeps to the paths of the previous pack, because the job has written its own
+// output into the folder since. Throws Error.
 PackNotices pack_working_folder(const std::string& pack, const std::vector<std::string>& included,
-                                const std::string& token, bool takes_over);
+                                const std::string& token, bool continues);
 
 // For a machine that replaces the launcher, whose job has changed the folder since it arrived.
 // Returns nothing unless the working folder is a FolderCopy.

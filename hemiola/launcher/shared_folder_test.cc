@@ -44,7 +44,7 @@ class Sharing : public testing::Test {
   Files share(double loss = 0) {
     std::filesystem::current_path(launcher_.path(""));
     reminder_ =
-        pack_working_folder(launcher_.path(".pack"), included_, "the token", takes_over_).reminder;
+        pack_working_folder(launcher_.path(".pack"), included_, "the token", continues_).reminder;
     const SharedFolder shared(launcher_.path(".pack"), {"true"});
     FolderCopy copy = new_copy();
     Random random(1);
@@ -68,7 +68,7 @@ class Sharing : public testing::Test {
   const test::TempFolder launcher_, machine_;
   uint64_t received_ = 0;  // of files
   std::string run_id_ = "1";
-  bool takes_over_ = false;
+  bool continues_ = false;
   std::vector<std::string> included_;
   std::string reminder_;
 };
@@ -105,13 +105,27 @@ TEST_F(Sharing, Another_run_finds_nothing_that_the_program_has_left) {
   EXPECT_EQ(files_in(copy.string() + ".earlier"), left);
 }
 
-TEST_F(Sharing, A_launcher_that_takes_over_shares_the_edits_but_not_the_output) {
+TEST_F(Sharing, A_launcher_that_takes_over_or_resumes_shares_the_edits_but_not_the_output) {
   put("train.py", "old");
   share();
   put("train.py", "new");
   put("output/checkpoint", "x");
-  takes_over_ = true;
+  continues_ = true;
   EXPECT_EQ(share(), (Files{{"train.py", "new"}}));
+  std::filesystem::remove(launcher_.path(".pack"));  // as a launcher does when it ends
+  EXPECT_EQ(share(), (Files{{"train.py", "new"}}));
+}
+
+TEST_F(Sharing, A_program_is_named_by_its_whole_path_unless_it_is_shared) {
+  for (const char* name : {"bin/start", ".venv/bin/python"}) put(name, "x");
+  share();
+  std::filesystem::current_path(launcher_.path(""));
+  const auto named = [](const char* program) {
+    return SharedFolder(".pack", {program}).job().command.at(0);
+  };
+  EXPECT_EQ(named("python"), "python");
+  EXPECT_EQ(named("bin/start"), "./bin/start");
+  EXPECT_EQ(named(".venv/bin/python"), std::filesystem::absolute(".venv/bin/python"));
 }
 
 TEST_F(Sharing, Hidden_files_links_runs_environments_and_tokens_stay_at_the_launcher) {
@@ -160,7 +174,7 @@ TEST_F(Sharing, An_ignored_path_or_a_link_is_sent_if_it_is_included) {
   included_ = {"data/a"};
   EXPECT_EQ(share(), (Files{{"data/a", "x"}}));
   included_ = {"./data/", launcher_.path("d.bin"), "link", "data/a"};
-  takes_over_ = true;
+  continues_ = true;
   EXPECT_EQ(share(), (Files{{"data/a", "x"}, {"data/b", "x"}, {"d.bin", "x"}, {"link/e", "x"}}));
   EXPECT_EQ(reminder_, "");
   for (const char* wrong : {"absent", "..", "/etc/passwd", ".store"}) {
