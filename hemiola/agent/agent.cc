@@ -166,8 +166,10 @@ class Agent {
                   "--resume=" + std::filesystem::proximate(folder).string()});
     if (!options_.lacks_command)
       words.insert(words.end(), options_.command.begin(), options_.command.end());
-    return (copy_ ? "cd " + shell_words({copy_->path()}) + " && " : "") +
-           "HEMIOLA_TOKEN=... hemiola " + shell_words(words);
+    // The user's shell does not find a program that uvx has started by its name.
+    words.insert(words.begin(), std::filesystem::read_symlink("/proc/self/exe"));
+    return (copy_ ? "cd " + shell_words({copy_->path()}) + " && " : "") + "HEMIOLA_TOKEN=... " +
+           shell_words(words);
   }
 
   void warn_of_late_checkpoint() {
@@ -432,8 +434,8 @@ class Agent {
         std::exchange(has_offered_to_launch_, true))
       return;
     print_notice(
-        "if the launcher is gone for good, run this in the same folder on one of the machines, and "
-        "leave `hemiola join` running on all of them:\n  " +
+        "if the launcher is gone for good, one machine can replace it while `hemiola join` keeps "
+        "running on all; for this one, run in the same folder:\n  " +
         launch_command(workspace_->path()));
   }
 
@@ -582,7 +584,11 @@ class Agent {
       command.variables["HEMIOLA_AT_ONCE"] = at_once_for(startup, slot);
       command.variables["HEMIOLA_LIKE_GPUS"] = std::to_string(startup.number("job.like_gpus"));
     }
-    if (copy_) command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
+    if (copy_) {
+      command.variables["HEMIOLA_FOLDER_COPY"] = copy_->path();
+    } else if (!workspace_->is_shared()) {
+      command.variables["HEMIOLA_REMOTE_MACHINE"] = options_.name;
+    }
     if (!startup.thread_count.empty())
       command.variables[kThreadCountVariable] = thread_count(startup.thread_count);
     if (!output_) return command;

@@ -627,7 +627,8 @@ def test_an_agent_without_a_launcher_exits_only_under_a_scheduler(network, fleet
 
 
 def printed_command(machine):
-    found = re.findall(r"HEMIOLA_TOKEN=\.\.\. hemiola (run .*)\n", log_of(machine))
+    """The arguments of its last command, whose program does not depend on the PATH."""
+    found = re.findall(r"HEMIOLA_TOKEN=\.\.\. /\S*/hemiola (run .*)\n", log_of(machine))
     return found and shlex.split(found[-1])
 
 

@@ -8,6 +8,7 @@ import secrets
 import shutil
 import socket
 import tempfile
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -19,6 +20,7 @@ _DELIVERY_WAIT_S = 1200  # then the upload goes on alone, before the program cou
 _DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
 STAGING_PREFIX = ".incomplete-"
 _LOCK = "lock"
+_requests = 0  # how often this process has asked for a file to be sent or withdrawn
 
 
 @contextlib.contextmanager
@@ -89,8 +91,11 @@ def versions_in_copy() -> dict[str, tuple[int, ...]]:
     copy = os.environ.get("HEMIOLA_FOLDER_COPY")
     versions: dict[str, tuple[int, ...]] = {}
     for folder, folders, names in os.walk(copy) if copy else ():
-        folders[:] = [name for name in folders if not name.startswith(".")
-                      and name != "__pycache__" and (folder, name) != (copy, "runs")]
+        if ".fleet" in folders:  # a run's folder, after this machine has become the launcher
+            folders.clear()
+            continue
+        folders[:] = [name for name in folders
+                      if not name.startswith(".") and name != "__pycache__"]
         for path in (os.path.join(folder, name) for name in names if not name.startswith(".")):
             with contextlib.suppress(FileNotFoundError):
                 info = os.lstat(path)
@@ -109,12 +114,29 @@ def follow_changes(before: dict[str, tuple[int, ...]]) -> None:
             follow(path)
 
 
+@contextlib.contextmanager
+def delivering_changes() -> Iterator[None]:
+    """Follows what the block writes into a copy of the launcher's folder.
+
+    Any other folder may be huge and have other programs' files, so there it only warns.
+    """
+    before, requests = versions_in_copy(), _requests
+    yield
+    follow_changes(before)
+    if (machine := os.environ.get("HEMIOLA_REMOTE_MACHINE")) and _requests == requests:
+        warnings.warn(f"run.once() has run on {machine} and not on the launcher's machine, so any "
+                      f"file that it has written stays there, in {os.getcwd()}; to send one to the "
+                      "launcher, call run.deliver(path) after writing it", stacklevel=1)
+
+
 def withdraw(path: str | os.PathLike) -> None:
     """Deletes the launcher's copy of a rotated checkpoint. follow() its successor first."""
     _ask_agent(b"withdraw", path, wait=False)
 
 
 def _ask_agent(verb: bytes, path: str | os.PathLike, wait: bool) -> None:
+    global _requests
+    _requests += 1
     address = os.environ.get("HEMIOLA_AGENT")
     if not address or "://" in os.fspath(path):
         return

@@ -21,7 +21,7 @@ import numpy as np
 from .._base.arrays import whole_number
 from .._base.errors import is_disk_full
 from .._base.events import EventCallback
-from .._base.publish import deliver, follow_changes, save_model_file, versions_in_copy
+from .._base.publish import deliver, delivering_changes, save_model_file
 from .._core import Error
 from .._saved.report import notebook_html
 from . import exit as _exit, means as _means, place as _place, state as _state
@@ -374,11 +374,7 @@ class Run:
         If it fails on a full disk, it is called again for up to cluster.patience_s. What it
         writes into a copy of the folder that the launcher shares is sent to the launcher.
         """
-        def call_and_deliver() -> None:
-            before = versions_in_copy()
-            function()
-            follow_changes(before)
-        self._once(call_and_deliver)
+        self._once(delivering_changes()(function))
 
     def _once(self, function: Callable[[], object]) -> None:
         """For callers that deliver their own files."""
