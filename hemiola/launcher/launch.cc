@@ -60,6 +60,17 @@ void warn_of_orphaned_nodes(const runtime::NodeSetup& setup) {
                                         runs[0]);
 }
 
+// The program may have such an option of its own, so this is no error.
+void warn_of_misplaced_resume(const runtime::NodeSetup& setup, const LaunchOptions& options) {
+  if (setup.config.resume || !std::ranges::contains(options.command, "--resume")) return;
+  const auto runs = runs_in("runs/" + setup.settings.name());
+  if (runs.empty() || !has_checkpoint(runs[0])) return;
+  setup.events->log(Level::warning,
+                    "this is a new run, because --resume after the command goes to the program; "
+                    "to continue the last one, write `hemiola run --resume " +
+                        runs[0] + " ...`");
+}
+
 std::array<uint64_t, 4> progress_of_checkpoint(const Manifest& manifest) {
   return {manifest.epoch(), runtime::steps_in_state_note(manifest.program_note),
           manifest.progress_log->pass(), manifest.progress_log->done().size()};
@@ -116,6 +127,7 @@ std::optional<RunFolder> begin_run(runtime::NodeSetup& setup, const LaunchOption
   if (setup.leads_fleet && !setup.config.writes_files)
     throw Error("a job on several machines needs a folder; leave writes_files set");
   if (setup.leads_fleet && !options.task) warn_of_orphaned_nodes(setup);
+  warn_of_misplaced_resume(setup, options);
   if (!copy_to_continue(setup).empty() && token.empty())
     throw Error(
         "the machines of this run know only its token; set HEMIOLA_TOKEN, or use --token-file");

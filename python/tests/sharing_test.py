@@ -241,6 +241,20 @@ def test_the_status_of_a_job_is_that_of_its_newest_run():
         assert shown("sleep") == ["runs/sleep/2"]
 
 
+def test_resume_after_the_command_warns_if_there_is_a_run_to_continue():
+    Path("train.py").write_text("import hemiola\nrun = hemiola.join()\nrun.state('x', {'a': 1})\n"
+                                "for _ in run.epochs(1): pass")
+
+    def warns(*words):
+        done = subprocess.run([*COMMAND, "run", *words], capture_output=True, text=True, check=True)
+        return "--resume runs/train/" in done.stderr
+
+    assert not warns(sys.executable, "train.py", "--resume")
+    assert not warns(sys.executable, "train.py")
+    assert warns(sys.executable, "train.py", "--resume")
+    assert not warns("--resume=auto", sys.executable, "train.py", "--resume")
+
+
 def test_a_run_that_never_begins_deletes_none_of_the_users_files():
     Path("out/.logs").mkdir(parents=True)
     Path("out/.logs/mine").touch()
@@ -321,6 +335,25 @@ def test_nor_does_one_that_the_script_names_otherwise_or_writes_itself(network, 
     agent = fleet.start(machine, "join", f"{fleet.home.address}:{PORT}", "--yes")
     assert exit_codes(fleet.launcher, agent) == [1, 0]
     assert "model is not its result" in Path("launcher.log").read_text()
+
+
+def test_what_once_writes_into_a_copy_arrives_also_from_runs(network):
+    fleet = Fleet(network.public("launcher"))
+    fleet.launcher = fleet.start(
+        fleet.home, "run", f"--listen={PORT}", "-n", "0", "--share", "--out=run", sys.executable,
+        "-c", "import os, hemiola\nhemiola.join().once(lambda: os.system('touch runs/model'))")
+    agent = fleet.start(network.public("a"), "join", f"{fleet.home.address}:{PORT}", "--yes")
+    assert exit_codes(fleet.launcher, agent) == [0, 0]
+    assert (fleet.run / "files/runs/model").exists()
+    assert "run.deliver" not in Path("launcher.log").read_text()
+
+
+@pytest.mark.parametrize("then, warns", [("None", True), ("run.deliver('model')", False)])
+def test_once_on_another_machine_warns_unless_it_delivers_a_file(network, then, warns):
+    script = ("import hemiola\nrun = hemiola.join()\n"
+              f"run.once(lambda: (open('model', 'w').close(), {then}))")
+    assert Fleet(network.public("launcher")).run_script(network.public("a"), script) == [0, 0]
+    assert ("run.once() has run on a " in Path("launcher.log").read_text()) == warns
 
 
 # Until the file `synced` exists, the clock is ten minutes ahead.
