@@ -256,9 +256,13 @@ ControlResponse Job::remove_nodes(const ControlRequest& wanted) {
   }
   if (const uint32_t min_nodes = std::max(config_.cluster.min_nodes, 1u);
       staying.size() < min_nodes) {
+    const char* advice = is_open_to_machines()
+                             ? "; add a machine first, or send SIGTERM to that `hemiola join`, "
+                               "and the job saves and waits for others"
+                             : "";
     return {false,
-            fmt::format("{} nodes would remain, but the job needs at least {} (--min-nodes)\n",
-                        staying.size(), min_nodes)};
+            fmt::format("{} nodes would remain, but the job needs at least {} (--min-nodes){}\n",
+                        staying.size(), min_nodes, advice)};
   }
   ControlResponse response{true, ""};
   for (const uint32_t n : leaving) {

@@ -39,9 +39,10 @@ Job::Decision Job::decide() const {
   if (roster_.has_failed_to_stop())
     return exit_with(
         unavailable("the job cannot be saved without the machines that do not answer"));
-  if (!attempt_) return has_signal_ ? exit_with({kStoppedEarlyStatus}) : before_attempt();
-  const bool is_over = attempt_->has_ended() && (has_second_signal_ || !roster_.is_collecting());
-  if (is_over) return after_attempt();
+  const bool awaits_files = roster_.is_collecting() && !has_second_signal_;
+  if (!attempt_ && !has_signal_) return before_attempt();
+  if (!attempt_) return awaits_files ? Decision{} : exit_with({kStoppedEarlyStatus});
+  if (attempt_->has_ended() && !awaits_files) return after_attempt();
   return has_signal_ ? Decision{} : about_unheard_work().value_or(Decision{});
 }
 

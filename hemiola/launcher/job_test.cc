@@ -913,6 +913,21 @@ TEST(Job, The_oracle_notices_sabotage) {
   }
 }
 
+TEST(Job, A_stop_before_the_first_attempt_waits_for_a_checkpoint_that_is_on_its_way) {
+  for (const bool is_uploading : {false, true}) {
+    ModelFleet fleet(1);
+    fleet.config().cluster.min_nodes = 2;
+    Agent& agent = fleet.add_machine(true);
+    agent.has_new_checkpoint = is_uploading;
+    agent.uploaded_at = fleet.now() + seconds(20);
+    fleet.run_for(seconds(5));
+    fleet.job().on_signal(SIGINT, fleet.now());
+    EXPECT_EQ(fleet.job().update(fleet.now()).exit_code.has_value(), !is_uploading);
+    fleet.job().on_second_signal();
+    EXPECT_EQ(fleet.job().update(fleet.now()).exit_code, kStoppedEarlyStatus);
+  }
+}
+
 TEST(AgentPolicy, A_member_that_is_no_longer_listed_stops_the_others_only_if_it_was_given_up) {
   for (const bool is_successor : {false, true}) {
     AgentPolicy policy(true, kPatience, {});

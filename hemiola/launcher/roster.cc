@@ -158,7 +158,8 @@ MachineStatus Roster::describe(const Machine& machine) const {
     } else if (report.joined) {
       set(joining, "it is loading its data or warming up");
     } else {
-      set(starting, "its program has not called join() yet");
+      set(starting, holds_starts_ ? "the launcher is sending a checkpoint or data to node 0"
+                                  : "its program is starting, and has not joined yet");
     }
   }
   if (!status.training_nodes.empty()) {
@@ -166,7 +167,7 @@ MachineStatus Roster::describe(const Machine& machine) const {
     set(training,
         idle.empty() ? "" : fmt::format("except for node {}{}", fmt::join(idle, ", node "), why));
   }
-  if (machine.status.is_uploading && status.state == training)
+  if (machine.status.is_uploading && (status.state == training || status.state == waiting))
     status.reason = "it is sending files to the launcher";
   if (!machine.is_admitted) set(starting, "its links are being tested");
   if (machine.status.is_leaving) set(leaving, "");
