@@ -116,11 +116,18 @@ class InterruptedTrainer(Trainer):
         super().log(logs, *arguments)
 
 
+class RequireWriter(transformers.TrainerCallback):
+    """A progress bar must not wait for the next log."""
+
+    def on_step_begin(self, args, state, control, **_):
+        assert state.is_world_process_zero
+
+
 if __name__ == "__main__":
     if sys.argv[1:] == ["interrupt"]:
         trainer = make(InterruptedTrainer, report_to=TRACKERS)
     elif sys.argv[1:] == ["resume"]:
-        trainer = make(report_to=TRACKERS)
+        trainer = make(report_to=TRACKERS, callbacks=[RequireWriter()])
     else:
         trainer = make(FailingTrainer, callbacks=[WaitForJoins()])
     note("results", result_of(trainer))

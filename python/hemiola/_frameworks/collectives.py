@@ -16,6 +16,7 @@ import numpy as np
 from .._core import Error
 from .._runtime import exit as _exit, means as _means, place
 from ..torch import Run
+from ..torch._devices.choice import devices_of
 from ..torch._exact_run import ExactRun
 from .packing import has_plain_containers, pack, unpack
 
@@ -34,7 +35,7 @@ class Collectives:
     """All nodes must call these methods in the same order.
 
     Attributes:
-        is_writer: Whether this process has run the last action of once().
+        is_writer: Whether this process has run the last action of once(), or see follow_writer().
         is_local: While this is true, the methods do not involve other nodes.
     """
 
@@ -84,6 +85,12 @@ class Collectives:
         else:
             self._once_without_averaging(run_as_writer)
         self._set_writer(has_run)
+
+    def follow_writer(self) -> None:
+        """Lets the present writer act as such before the next once(), as after a resume."""
+        if (is_writer := self.run.is_writer) != self.is_writer:
+            with self.local(), self.run._random_state.undoing_draws(devices_of(self.run.model)):
+                self._set_writer(is_writer)
 
     def _once_without_averaging(self, action: Callable[[], None]) -> None:
         while True:

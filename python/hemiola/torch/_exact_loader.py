@@ -50,8 +50,8 @@ def warn_of_idle_nodes(run: Run, micro_batches: int, remedy: str) -> None:
         effect = (f"each of the {run.workers} nodes will update its model in only some of the "
                   "steps, which acts like a lower learning rate" if run.averages
                   else f"some of the {run.workers} nodes will be idle")
-        warnings.warn(f"a step has {micro_batches} micro-batches, so {effect}; {remedy}",
-                      stacklevel=1)
+        warnings.warn(f"a step has {micro_batches} micro-batch{'es' * (micro_batches != 1)}, so "
+                      f"{effect}; {remedy}", stacklevel=1)
 
 
 class ExactLoader(Loader):

@@ -241,6 +241,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
                     device: torch.device) -> tuple[list[Any], None]:
         """Returns the placeholders: None for all micro-batches but the last, then the step."""
         self._loop.begin()
+        self._collectives.follow_writer()  # or its progress bar would wait for the next log
         self._tr_loss = self._tr_loss.cpu()  # saving it before every step would wait for a device
         epoch, index = self._position
         self._position = (epoch, index + 1)
