@@ -1,7 +1,7 @@
 """Lets one node write checkpoints and logs, and another one take over when it fails.
 
-Trainer and its callbacks write if they are "process zero". Here that is the run's writer as of the last
-step or action of Run.once(), and everything that must not be lost is written within such an action.
+Trainer and its callbacks write if they are "process zero". Here that is the run's writer as of the
+last step or Run.once(), and everything that must not be lost is written within the latter.
 Before train() it is the run's first process, so that a replacement does not clear the output again.
 """
 
