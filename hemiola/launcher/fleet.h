@@ -62,6 +62,7 @@ class Fleet : private JobInputs {
   StartupMessage startup_of_process(const NodePlace& place, uint32_t restarts) const override;
   ResumeFlags checkpoint_since(uint32_t number) const override;
   bool lacks_checkpoint() const override { return results_.lacks_checkpoint(); }
+  bool lacks_summary() const override { return results_.lacks_summary(); }
   std::optional<double> age_of_checkpoint() const override { return results_.age_of_checkpoint(); }
   std::string misplaced_result() const override;
   HostsState hosts(bool needs_all) const override;

@@ -29,6 +29,7 @@ class JobInputs {
   virtual ResumeFlags checkpoint_since(uint32_t number) const = 0;
   // As in Results.
   virtual bool lacks_checkpoint() const = 0;
+  virtual bool lacks_summary() const = 0;
   virtual std::optional<double> age_of_checkpoint() const = 0;
   // Why a result is not where the user expects it, although it has arrived; or else "".
   virtual std::string misplaced_result() const = 0;

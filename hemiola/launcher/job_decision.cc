@@ -39,10 +39,14 @@ Job::Decision Job::decide() const {
   if (roster_.has_failed_to_stop())
     return exit_with(
         unavailable("the job cannot be saved without the machines that do not answer"));
-  const bool awaits_files = roster_.is_collecting() && !has_second_signal_;
   if (!attempt_ && !has_signal_) return before_attempt();
-  if (!attempt_) return awaits_files ? Decision{} : exit_with({kStoppedEarlyStatus});
-  if (attempt_->has_ended() && !awaits_files) return after_attempt();
+  if (!attempt_) {
+    // The upload may be the only checkpoint, unless nodes still run and will write another.
+    const bool waits = roster_.hears_upload() && !roster_.can_take_over() && !has_second_signal_;
+    return waits ? Decision{} : exit_with({kStoppedEarlyStatus});
+  }
+  const bool is_over = attempt_->has_ended() && (has_second_signal_ || !roster_.is_collecting());
+  if (is_over) return after_attempt();
   return has_signal_ ? Decision{} : about_unheard_work().value_or(Decision{});
 }
 
@@ -88,7 +92,9 @@ JobPolicy::Result Job::result_of_attempt() const {
     return {kFailedStatus, {{ErrorCode::invalid_input, problem}}};
   if (result.exit_code == kStoppedEarlyStatus && !has_signal_ && roster_.has_unseen_end())
     return unavailable("the nodes have stopped, because they had lost the launcher");
-  if (!roster_.has_results())
+  // A node that becomes the leader after the results were written does not write them again.
+  const bool may_be_lost = result.exit_code == kDoneStatus && roster_.has_replaced_remote_leader();
+  if (!roster_.has_results() || (may_be_lost && inputs_.lacks_summary()))
     return unavailable("the last results of the leader's machine have not arrived");
   return inputs_.lacks_checkpoint() ? unavailable("the last checkpoint has not arrived") : result;
 }

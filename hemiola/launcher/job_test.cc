@@ -40,6 +40,7 @@ enum class Sabotage : uint8_t {
   no_checkpoint_is_fresh,
   leader_collects,  // and ends the job, also if only its machine has lost the launcher
   hung_disk_collects,
+  any_summary_counts,
 };
 
 struct Checkpoint {
@@ -502,7 +503,7 @@ class ModelFleet : JobInputs {
     report.joined = report.can_found = report.prepared = true;
     report.finishing = child.finishes_at.has_value();
     if (report.finishing && now_ >= *child.finishes_at) end(agent, child, child.outcome);
-    if (report.finishing) return;
+    if (report.finishing) return replace_leader_at_the_end(agent, child);
 
     const std::vector<Peer> peers = peers_of(agent, child);
     learn_membership(agent, child, peers);
@@ -520,6 +521,21 @@ class ModelFleet : JobInputs {
     }
     if (child.is_at_work() && agent.store && agent.channel != 0 && reaches_launcher(agent))
       propose(*agent.store, child, peers);
+  }
+
+  // The successor knows that the results have been written, and does not write them again.
+  void replace_leader_at_the_end(const Agent& agent, const Child& child) {
+    Membership next = child.known;
+    if (!child.state.running || child.outcome.status != kDoneStatus || next.nodes() < 2 ||
+        next.members[1].instance != child.state.instance || !agent.store || agent.channel == 0 ||
+        !reaches_launcher(agent) || agent.store->membership.generation != next.generation)
+      return;
+    if (std::ranges::any_of(agents_, [&](auto& a) { return a.status.machine == results_at_; }))
+      return;
+    next.members.erase(next.members.begin());
+    ++next.generation.value;
+    roster().on_proposal({child.attempt, child.known.generation, next}, now_);
+    keep_attempt();
   }
 
   static void learn_membership(const Agent& agent, Child& child, const std::vector<Peer>& peers) {
@@ -610,6 +626,10 @@ class ModelFleet : JobInputs {
   void finish(const std::vector<Peer>& members, NodeOutcome outcome) {
     has_no_disk_ = !save(members);
     if (has_no_disk_) outcome = {kRetryStatus, ErrorCode::unavailable};
+    if (outcome.status == kDoneStatus) {
+      writer_of_results_ = members[0].child->state.instance;
+      results_at_ = members[0].agent->status.machine;
+    }
     for (const Peer& peer : members) {
       peer.child->outcome = outcome;
       peer.child->finishes_at = within(0, outcome.status == kDoneStatus ? 40 : 4);
@@ -675,6 +695,9 @@ class ModelFleet : JobInputs {
     return {.path = "checkpoint", .epoch = saved_.step, .number = saved_number_};
   }
   bool lacks_checkpoint() const override { return offered_ > saved_.step; }
+  bool lacks_summary() const override {
+    return !uploaded_.contains(writer_of_results_) && sabotage_ != Sabotage::any_summary_counts;
+  }
   std::optional<double> age_of_checkpoint() const override {
     if (sabotage_ == Sabotage::every_checkpoint_is_fresh) return 0;
     if (saved_.step == 0 || sabotage_ == Sabotage::no_checkpoint_is_fresh) return std::nullopt;
@@ -721,8 +744,7 @@ class ModelFleet : JobInputs {
   // The user resumes at once.
   void on_exit(int code) {
     is_done_ = code == kDoneStatus;
-    const std::vector<Member>& members = roster().membership().members;
-    const bool has_results = !members.empty() && uploaded_.contains(members[0].instance);
+    const bool has_results = uploaded_.contains(writer_of_results_);
     require(!is_done_ || (has_results && !lacks_checkpoint()), "early results");
     // A stop may have reached the nodes just before its launcher was lost.
     const bool was_asked = stop_ || stopped_attempt_ == attempt_.id;
@@ -871,6 +893,8 @@ class ModelFleet : JobInputs {
   Checkpoint saved_;
   uint32_t saved_number_ = 1, offered_ = 0;
   std::set<uint64_t> uploaded_;
+  uint64_t writer_of_results_ = 0;
+  MachineId results_at_ = 0;
 
   uint32_t step_ = 0;
   Duration allowed_wait_;
@@ -907,7 +931,8 @@ TEST(Job, The_oracle_notices_sabotage) {
                                        {no_checkpoint_is_fresh, "no progress"},
                                        {leader_collects, "needless stop"},
                                        {leader_collects, "a stop loses work"},
-                                       {hung_disk_collects, "no fresh checkpoint"}}) {
+                                       {hung_disk_collects, "no fresh checkpoint"},
+                                       {any_summary_counts, "early results"}}) {
     for (uint64_t seed = 0; ModelFleet(seed, sabotage).sweep() != flaw; ++seed)
       ASSERT_LT(seed, 1000u) << flaw;
   }

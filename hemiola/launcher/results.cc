@@ -153,6 +153,16 @@ bool Results::lacks_checkpoint() const try {
   return true;
 }
 
+bool Results::lacks_summary() const {
+  const uint64_t version = file_version(run_ + "/summary.json");
+  return version == 0 || version == earlier_summary_;
+}
+
+void Results::begin_attempt() {
+  latest_offered_.reset();
+  earlier_summary_ = file_version(run_ + "/summary.json");
+}
+
 uint32_t Results::next_checkpoint() const { return next_sequence(checkpoints_); }
 
 std::string Results::keep_oldest_checkpoint() const {

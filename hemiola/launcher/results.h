@@ -31,7 +31,9 @@ class Results {
   // Whether the latest checkpoint whose upload has begun in this attempt is further in training
   // than any that is here.
   bool lacks_checkpoint() const;
-  void begin_attempt() { latest_offered_.reset(); }
+  // Whether the run has no summary, or still the one from before this attempt.
+  bool lacks_summary() const;
+  void begin_attempt();
   uint32_t next_checkpoint() const;
   bool has_checkpoint_since(uint32_t number) const {
     return hemiola::has_checkpoint_since(checkpoints_, number);
@@ -62,6 +64,7 @@ class Results {
   const NumberRange damaged_;
   const ProgressOf progress_of_;
   std::optional<Manifest> latest_offered_;
+  uint64_t earlier_summary_ = 0;                           // its version
   std::set<std::pair<std::string, std::string>> folders_;  // working and home, of the machines
   std::optional<std::filesystem::file_time_type> writer_here_since_;
 };

@@ -367,6 +367,8 @@ bool Roster::evicts_majority(const Membership& next, Instant now) const {
 }
 
 void Roster::set_leader(uint64_t instance) {
+  has_replaced_remote_leader_ |= membership_.generation > Generation{1} &&
+                                 !(has(leader_) && status_of(leader_).sees_run_folder);
   leading_instance_ = instance;
   leader_ = 0;
   for (const auto& [node, p] : processes_) {
@@ -637,6 +639,7 @@ void Roster::begin(uint64_t attempt, StartupMessage common, uint32_t max_nodes,
   common_.settings.push_back({"cluster.nodes", std::to_string(common_.nodes), "the launcher"});
   leader_ = places_.at(0).machine;
   leaders_ = {leader_};
+  has_replaced_remote_leader_ = false;
   awaits_leaders_end_ = false;
   has_results_ = true;  // until it reports a process
   common_.place.rendezvous = address_of_nodes(label_of(leader_), leader_);
@@ -825,6 +828,12 @@ bool Roster::has_broken_machines() const {
 void Roster::refuse_broken_machines() {
   if (!has_broken_machines()) return;
   for (const auto& [machine, problem] : failed_starts_) refuse(machine, problem, reminder_);
+}
+
+bool Roster::hears_upload() const {
+  return std::ranges::any_of(machines_ | std::views::values, [&](const Machine& machine) {
+    return machine.status.is_uploading && is_heard(machine);
+  });
 }
 
 bool Roster::is_collecting() const {

@@ -135,8 +135,11 @@ class Roster {
   // work, so they stay in to_save().
   bool has_failed_to_stop() const;
   bool is_collecting() const;
+  bool hears_upload() const;  // of any machine that answers
   // Whether the leader's machine has reported its end, and its files have arrived.
   bool has_results() const { return has_results_; }
+  // Whether a machine that does not see the run's folder has led this attempt, and no longer does.
+  bool has_replaced_remote_leader() const { return has_replaced_remote_leader_; }
   bool has_ended_gracefully() const { return has_ended_gracefully_; }  // any member
   bool hears_most_members() const;
   // Whether the machine of a process in the last membership has left or was given up.
@@ -249,6 +252,7 @@ class Roster {
   uint64_t leading_instance_ = 0;
   bool awaits_leaders_end_ = false;  // it is known to have run, and its end has not been reported
   bool has_results_ = true;
+  bool has_replaced_remote_leader_ = false;
 };
 
 }  // namespace hemiola::fleet

@@ -989,7 +989,8 @@ def test_a_leader_whose_disk_hangs_keeps_neither_checkpoints_nor_results_from_ar
     epoch = int(notes("epochs-b")[-1])
     fleet.wait_until(lambda: saved_epoch(fleet) > epoch)
     if end == "finish":
-        return fleet.finish(*agents)
+        fleet.finish(*agents)
+        return
     fleet.launcher.terminate()
     assert exit_codes(fleet.launcher) == [STOPPED]
     assert saved_epoch(fleet) >= int(notes("epochs-b")[-1]) - 1
