@@ -1,6 +1,6 @@
 # Common commands. Everything works without make as well: see CONTRIBUTING.md.
 .PHONY: all test test-all demo picture docs wheel bench format tidy dev asan tsan
-.PHONY: fuzz swarm sweeps clean
+.PHONY: each-file fuzz swarm sweeps clean
 
 all:           # the program, at build/hemiola
 	scripts/setup.sh && scripts/build.sh hemiola
@@ -41,6 +41,10 @@ tidy:          # style and types; clang-tidy checks only changed files unless FI
 
 dev asan:      # the C++ tests, with debug information or with ASan and UBSan
 	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j 2
+
+each-file:     # the build joins sources into units, in which one could rely on another's includes
+	cmake --preset release -B build-each-file -DCMAKE_UNITY_BUILD=OFF -DCMAKE_BUILD_TYPE=None
+	cmake --build build-each-file
 
 tsan:
 	scripts/test.sh $$(grep -o 'build-tsan/[a-z_]*' tests/tiers.txt)

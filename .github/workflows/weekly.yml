@@ -48,6 +48,7 @@ jobs:
           - scripts/test.sh --all --shard 7
           - scripts/test.sh --all --shard 8
           - scripts/test_oldest.sh
+          - make each-file
           - make asan
           - scripts/fuzz.sh 600
           - make swarm SECONDS=1800
