@@ -138,7 +138,8 @@ class Roster {
   bool hears_upload() const;  // of any machine that answers
   // Whether the leader's machine has reported its end, and its files have arrived.
   bool has_results() const { return has_results_; }
-  // Whether a machine that does not see the run's folder has led this attempt, and no longer does.
+  // Whether an earlier leader of this attempt may have written results on a disk of its own. After
+  // a takeover, that holds whenever the membership has ever changed.
   bool has_replaced_remote_leader() const { return has_replaced_remote_leader_; }
   bool has_ended_gracefully() const { return has_ended_gracefully_; }  // any member
   bool hears_most_members() const;

@@ -35,7 +35,7 @@ class Collectives:
     """All nodes must call these methods in the same order.
 
     Attributes:
-        is_writer: Whether this process has run the last action of once(), or see follow_writer().
+        is_writer: Whether this process was the writer at the last once() or follow_writer().
         is_local: While this is true, the methods do not involve other nodes.
     """
 
