@@ -167,7 +167,7 @@ class Agent {
     if (!options_.lacks_command)
       words.insert(words.end(), options_.command.begin(), options_.command.end());
     // The user's shell does not find a program that uvx has started by its name.
-    words.insert(words.begin(), std::filesystem::read_symlink("/proc/self/exe"));
+    words.insert(words.begin(), options_.program);
     return (copy_ ? "cd " + shell_words({copy_->path()}) + " && " : "") + "HEMIOLA_TOKEN=... " +
            shell_words(words);
   }

@@ -17,6 +17,7 @@ namespace hemiola::fleet {
 struct AgentOptions {
   std::string token, name;
   std::string launcher;  // its address; empty if it comes through bridges, or is the parent
+  std::string program;   // see LaunchOptions
   std::vector<std::string> command;
   bool lacks_command = false;  // so the job is a built-in model, or the launcher shares its command
   bool asks = false;           // on standard input, before it accepts a shared command

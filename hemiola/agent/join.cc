@@ -110,6 +110,7 @@ net::Address announced_address(const std::string& text) {
 
 int join_launcher(const JoinOptions& options, const LaunchOptions& launching) {
   fleet::AgentOptions agent{.name = host_name(),
+                            .program = launching.program,
                             .command = node_command_of(launching),
                             .lacks_command = launching.command.empty(),
                             .asks = options.asks,

@@ -129,6 +129,7 @@ void Hosts::become_agent(const HostSetup& setup, net::Fd parent) const try {
   const bool listens = !setup.listen.empty();
   const AgentOptions agent{.token = setup.token,
                            .name = setup.name,
+                           .program = options_.program,
                            .command = node_command_of(options_),
                            .lacks_command = options_.command.empty(),
                            .slots = setup.slots,
