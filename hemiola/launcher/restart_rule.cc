@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 
 #include "hemiola/unstable/core/text/human.h"
 
@@ -21,8 +22,8 @@ NextStart decide_restart(FailedStarts failed, Duration since_last_start, bool ha
   const Duration interval =
       std::min(Duration{kShortestInterval.ns << std::min(failed.all, 16u)}, kLongestInterval);
   if (since_last_start >= interval) return {now, "started again"};
-  return {later,
-          "it will be started again in " + human_seconds((interval - since_last_start).seconds())};
+  const double seconds = std::ceil((interval - since_last_start).seconds());
+  return {later, "it will be started again in " + human_seconds(seconds)};
 }
 
 }  // namespace hemiola
