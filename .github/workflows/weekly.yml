@@ -47,6 +47,10 @@ jobs:
           - scripts/test.sh --all --shard 6
           - scripts/test.sh --all --shard 7
           - scripts/test.sh --all --shard 8
+          - scripts/test.sh --all --shard 9
+          - scripts/test.sh --all --shard 10
+          - scripts/test.sh --all --shard 11
+          - scripts/test.sh --all --shard 12
           - scripts/test_oldest.sh
           - make each-file
           - make asan

@@ -21,7 +21,7 @@ PARALLEL = PROCESSORS + 2
 GROUP_LIMITS = {"": PARALLEL, "simulation": PROCESSORS, "torch": max(1, PROCESSORS // 2),
                 "browser": 1, "alone": 1}
 TIMEOUT_S = 5000  # against hangs
-SHARDS = 8  # of --all, so that none takes more than 40 minutes on two cores
+SHARDS = 12  # of --all, so that none takes more than 40 minutes on two cores
 
 
 def output_of(*command):
