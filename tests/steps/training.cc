@@ -91,7 +91,9 @@ class Tables {
 
   std::vector<std::vector<float>> read(const std::vector<int64_t>& keys) const {
     std::vector<std::vector<float>> values;
-    for (const Pulled& rows : run_.pull({{all_[0], keys}, {all_[1], keys}, {all_[2], keys}})) {
+    // In the head of the loop, GCC 16 would leak the list's elements if the call throws.
+    const auto pulled = run_.pull({{all_[0], keys}, {all_[1], keys}, {all_[2], keys}});
+    for (const Pulled& rows : pulled) {
       std::vector<float>& of_table = values.emplace_back();
       for (size_t i = 0; i < keys.size(); ++i)
         of_table.insert(of_table.end(), rows[i].begin(), rows[i].end());
