@@ -40,7 +40,7 @@ tidy:          # style and types; clang-tidy checks only changed files unless FI
 	scripts/clang_tidy.sh $(FILES)
 
 dev asan:      # the C++ tests, with debug information or with ASan and UBSan
-	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j 2
+	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j
 
 each-file:     # the build joins sources into units, in which one could rely on another's includes
 	cmake --preset release -B build-each-file -DCMAKE_UNITY_BUILD=OFF -DCMAKE_BUILD_TYPE=None
