@@ -100,6 +100,9 @@ double speed_with(Fault fault, uint64_t seed, double duration,
 }
 
 TEST(LostTime, Over_a_day_a_machine_with_a_lasting_fault_costs_at_most_three_hundredths) {
+#ifdef HEMIOLA_SANITIZE_ADDRESS
+  GTEST_SKIP() << "it takes an hour under the sanitizer, and the next test has the same faults";
+#endif
   for (const uint64_t seed : seeds(kFaults, 3 * kFaults)) {
     const std::string replay_hint = replay(seed);
     const double speed = speed_with(static_cast<Fault>(seed % kFaults), seed, kDay);
