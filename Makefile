@@ -27,8 +27,10 @@ bench:         # the short benchmarks, or ARGS="many_tables --runs 3"; as root, 
 	scripts/setup.sh --dev && scripts/build.sh && scripts/wheel.sh all
 	build/env/all/bin/python bench/run.py $(ARGS)
 
-wheel:         # for pip, in build/dist
-	scripts/wheel.sh
+wheel:         # for other machines, in build/dist; in the environment of environment.yml
+	rm -rf build/raw build/dist
+	pip install -q auditwheel patchelf && pip wheel --no-deps --wheel-dir build/raw .
+	scripts/bundle_wheel.sh build/raw/*.whl build/dist
 
 format:
 	git ls-files '*.h' '*.cc' | xargs clang-format-22 -i

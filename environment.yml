@@ -9,6 +9,7 @@ dependencies:
   - gxx>=16
   - binutils  # ar and strip, which the compiler does not bring along
   - cmake>=4.4
+  - make
   - ninja
   - bzip2
   - cli11

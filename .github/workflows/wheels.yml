@@ -25,8 +25,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           environment-file: environment.yml
-      - run: pip install auditwheel patchelf && pip wheel --no-deps --wheel-dir build/raw .
-      - run: scripts/bundle_wheel.sh build/raw/*.whl build/dist
+      - run: make wheel
       - run: pip install build/dist/*.whl && hemiola train examples/ratings.toml
       - uses: actions/upload-artifact@v6
         with:

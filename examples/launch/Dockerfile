@@ -20,12 +20,10 @@ COPY environment.yml .
 RUN micromamba create -y -q -p /opt/tools -f environment.yml
 ENV PATH="/opt/tools/bin:$PATH" CONDA_PREFIX=/opt/tools
 COPY . .
-RUN pip install auditwheel patchelf \
-  && pip wheel --no-deps --wheel-dir /raw . \
-  && scripts/bundle_wheel.sh /raw/*.whl /wheel
+RUN make wheel
 
 FROM scratch AS wheel
-COPY --from=build /wheel /
+COPY --from=build /source/build/dist /
 
 FROM system AS base
 RUN micromamba create -y -q -p /opt/hemiola -c conda-forge python=3.14 pip \
