@@ -12,7 +12,6 @@ import argparse
 import contextlib
 import ctypes
 import functools
-import importlib.util
 import multiprocessing
 import os
 import re
@@ -97,11 +96,10 @@ def frame_memory():
 
 
 def main():
-    names = ["clicks", "ratings", "words", "graph", "two_classes", "many_classes", "frame", "large"]
+    names = ["clicks", "ratings", "graph", "two_classes", "many_classes", "frame"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tasks", nargs="*", default=names, help=", ".join(names))
-    parser.add_argument("-r", "--repeats", type=int, default=5,
-                        help="the number of repetitions (`large` runs only once)")
+    parser.add_argument("-r", "--repeats", type=int, default=3)
     parser.add_argument("--data", type=Path, default="../shared/data")
     args = parser.parse_args()
     for name in args.tasks:
@@ -109,13 +107,10 @@ def main():
             parser.error(f"there is no task {name}; there are {', '.join(names)}")
         elif name == "frame":
             frame_memory()
-        elif name != "large" and not args.data.exists():
+        elif not args.data.exists():
             print(f"Skipped {name}, because there are no data in {args.data} (--data)")
-        elif name == "words" and not importlib.util.find_spec("gensim"):
-            print(f"Skipped {name}, because it needs gensim from conda-forge")
         else:
-            repeats = 1 if name == "large" else args.repeats
-            compare(name, getattr(tasks, name)(args.data), repeats)
+            compare(name, getattr(tasks, name)(args.data), args.repeats)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,5 @@
 """The tasks that libraries.py compares: data, split, metric, and how each library is called."""
 
-import bz2
 import collections
 import io
 import warnings
@@ -37,10 +36,11 @@ def generated_clicks(users, events):
     return pd.DataFrame({"user": user, "item": item.astype(np.int32)})
 
 
-def click_task(train, test):
+def clicks(data):
     from implicit.cpu.als import AlternatingLeastSquares
+    train, test = movielens(data)
     matrix = scipy.sparse.csr_matrix((np.ones(len(train), np.float32), (train.user, train.item)))
-    wanted = test[test.user <= 6040].groupby("user").item.agg(set)
+    wanted = test.groupby("user").item.agg(set)
     users = wanted.index.to_numpy()
 
     def recall(lists):
@@ -55,15 +55,6 @@ def click_task(train, test):
         "implicit": (als, lambda m: recall(m.recommend(users, matrix[users], 20)[0])),
         "hemiola": (lambda effort: hm.Recommender(epochs=effort, **SERIAL).fit(matrix),
                     lambda m: recall(map(dict, m.recommend(users, 20))))})
-
-
-def clicks(data):
-    return click_task(*movielens(data))
-
-
-def large(_data):
-    events = generated_clicks(1_000_000, 50_000_000).drop_duplicates()
-    return click_task(events[:-len(events) // 10], events[-len(events) // 10:])
 
 
 def ratings(data):
@@ -85,20 +76,6 @@ def ratings(data):
         "LIBMF": (libmf, lambda m: quality((m[0][test.user] * m[1][test.item]).sum(1))),
         "hemiola": (lambda effort: hm.Recommender(epochs=effort, **SERIAL).fit(array),
                     lambda m: quality(m.predict(test)))})
-
-
-def words(data):
-    from gensim.models import Word2Vec
-    text = bz2.open(data / "wiki100m/wiki100m.bz2", "rt").read(12_000_000).split()
-    sentences = [text[at:at + 1000] for at in range(0, len(text), 1000)]
-    common = {"vector_size": 100, "window": 5, "negative": 5, "sample": 1e-4, "min_count": 5}
-
-    def quality(vectors):
-        return vectors.evaluate_word_pairs(data / "word-eval/EN-MEN-TR-3k.txt", None)[1][0]
-    return Task("Spearman on MEN", 5, 0.01, {
-        "gensim": (lambda n: Word2Vec(sentences, sg=1, workers=1, epochs=n, **common).wv, quality),
-        "hemiola": (lambda n: hm.Word2Vec(epochs=n, **common, **SERIAL).fit(sentences),
-                    lambda model: quality(model.to_gensim()))})
 
 
 def torch_distmult(train, entities, relations, epochs):
