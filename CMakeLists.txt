@@ -3,7 +3,7 @@ project(hemiola VERSION 0.6.0 LANGUAGES CXX)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
   message(FATAL_ERROR "Hemiola needs GCC 16, but ${CMAKE_CXX_COMPILER} is GCC "
     "${CMAKE_CXX_COMPILER_VERSION}. Name a newer one in CXX, or activate the environment of "
-    "environment.yml. Then delete ${PROJECT_BINARY_DIR}, and try again.")
+    "environment.yml. Then delete ${CMAKE_BINARY_DIR}, and try again.")
 endif()
 
 set(CMAKE_CXX_STANDARD 23)
