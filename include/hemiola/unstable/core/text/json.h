@@ -28,6 +28,11 @@ class Json {
   Json(const char* v) : value_(std::string(v)) {}
   Json(Array v) : value_(std::move(v)) {}
   Json(Object v) : value_(std::move(v)) {}
+  Json(const Json& other);
+  Json(Json&&) = default;
+  Json& operator=(const Json&) = default;
+  Json& operator=(Json&&) = default;
+  ~Json() = default;
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
   std::optional<double> number() const;
