@@ -343,9 +343,4 @@ std::string to_text(const Json& value, unsigned indent, bool typed) {
   return std::move(writer.out);
 }
 
-// The copy constructor of GCC 16's std::variant crashes if memory runs out while it copies a string
-// or a vector, because it then destroys an alternative that does not exist.
-Json::Json(const Json& other)
-    : value_(std::visit([](const auto& value) { return decltype(value_)(value); }, other.value_)) {}
-
 }  // namespace hemiola

@@ -11,6 +11,8 @@
 #include <variant>
 #include <vector>
 
+#include "hemiola/unstable/core/variant.h"
+
 namespace hemiola {
 
 class Json {
@@ -28,11 +30,6 @@ class Json {
   Json(const char* v) : value_(std::string(v)) {}
   Json(Array v) : value_(std::move(v)) {}
   Json(Object v) : value_(std::move(v)) {}
-  Json(const Json& other);
-  Json(Json&&) = default;
-  Json& operator=(const Json&) = default;
-  Json& operator=(Json&&) = default;
-  ~Json() = default;
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
   std::optional<double> number() const;
@@ -53,7 +50,7 @@ class Json {
   }
 
  private:
-  std::variant<std::monostate, bool, double, uint64_t, std::string, Array, Object> value_;
+  Variant<std::monostate, bool, double, uint64_t, std::string, Array, Object> value_;
 };
 
 // Throws an Error that begins with `place`, usually the file's name. Duplicate keys and nesting

@@ -20,11 +20,12 @@
 #include <vector>
 
 #include "hemiola/core/types.h"
+#include "hemiola/unstable/core/variant.h"
 
 namespace hemiola {
 
 // A value as the user wrote it. A job file gives it a type; the command line gives only text.
-using Written = std::variant<bool, int64_t, double, std::string>;
+using Written = Variant<bool, int64_t, double, std::string>;
 
 // The choices of an enumerated setting: each word with the value that it stands for.
 template <class E>
