@@ -98,7 +98,8 @@ function(hemiola_test name)
   # substitutes the name now, because a deferred call would read the variable only when it runs.
   cmake_language(EVAL CODE "cmake_language(DEFER CALL hemiola_link_libraries_first ${name})")
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
-  set_tests_properties(${name} PROPERTIES TIMEOUT 5000)  # against hangs
+  # Against hangs. With sanitizers, a suite that trains many models takes hours.
+  set_tests_properties(${name} PROPERTIES TIMEOUT $<IF:$<BOOL:${HEMIOLA_SANITIZE}>,15000,5000>)
 endfunction()
 
 # One library per folder, with the floors below it; sources and tests are found by name, so a new
