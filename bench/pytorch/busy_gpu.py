@@ -8,7 +8,8 @@ The jobs run on the fake CUDA runtime (python/tests/device/fake_cuda.py). A mode
 tensors and two assumed times for a micro-batch: the GPU's, and the host's for launching it. A step
 has eight micro-batches for each node. Hemiola's host code is real and its copies take the time of
 the bus, but its kernels take none, so a real GPU will differ. real_gpu.py measures one.
-The figure is that of the median step. Under diloco it is that of the mean, over three rounds.
+The figure is that of the median step. Under an averaging scheme only some steps may exchange
+parameters, so it is that of the mean, which under diloco covers three rounds.
 
 A KEY with a dot is a setting, and any other is an option of join().
 """
@@ -115,9 +116,8 @@ def run_job(model: str, row: Row, warm_up: int, steps: int,
 
 
 def measure(report: Report, model: str, row: str, steps: int, options: dict[str, str]) -> None:
-    has_rounds = ROWS[row].steps_in_round > 1
     warm_up = WARM_UP_STEPS
-    if has_rounds:  # so that whole rounds are measured, from the middle of an interval on
+    if ROWS[row].steps_in_round > 1:  # whole rounds are measured, from the middle of an interval on
         warm_up, steps = ROWS[row].steps_in_round // 2, 3 * ROWS[row].steps_in_round
     costs = run_job(model, ROWS[row], warm_up, steps, options)
     ms = [cost["ms"] for cost in costs]
@@ -126,7 +126,7 @@ def measure(report: Report, model: str, row: str, steps: int, options: dict[str,
     print(f"{model}, {row}: a step takes {statistics.median(ms):.0f} ms (mean "
           f"{statistics.mean(ms):.0f}, {min(ms):.0f} to {max(ms):.0f}); for each node, "
           + ", ".join(f"{name} {mean:.4g}" for name, mean in means.items()))
-    step_ms = statistics.mean(ms) if has_rounds else statistics.median(ms)
+    step_ms = statistics.mean(ms) if "scheme" in ROWS[row].options else statistics.median(ms)
     share = 100 * MICRO_BATCHES * MODELS[model].device_ms / step_ms
     report.result(f"busy_{model}_{row}", share, "%")
 
