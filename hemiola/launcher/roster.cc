@@ -329,6 +329,8 @@ void Roster::on_proposal(const Proposal& proposal, Instant now) {
       proposal.after != membership_.generation || next.generation <= proposal.after)
     return;
   if (holds_begin_ && membership_.nodes() == 0) return;
+  // A node that has not heard that it may go would reopen the job with the state at which it left.
+  if (has_ended_gracefully_ && membership_.leaves(next.members[0].node)) return;
   // A channel that keeps breaking must not hold up the job for ever.
   const bool is_recovering = now < std::min(recovered_at_, recovers_since_ + silence_limit_);
   const bool is_premature = std::ranges::any_of(processes_, [&](const auto& entry) {

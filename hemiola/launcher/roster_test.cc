@@ -198,6 +198,25 @@ TEST_F(TwinMachines, A_dismissed_machine_is_a_standby_until_it_is_admitted_again
   EXPECT_EQ(report_second({.instance = 4, .running = true}), starting);
 }
 
+// The first node leaves, and hears no more of the second.
+class LeavingNode : public TwinMachines {
+ protected:
+  bool takes_over_after_exit_code(int code) {
+    roster_.on_proposal({1, Generation{1}, {Generation{2}, {members_[1]}, {members_[0]}}}, {});
+    report_second({.instance = 2, .exit_code = code});
+    roster_.on_proposal({1, Generation{2}, {Generation{3}, {members_[0]}}}, {});
+    return roster_.membership().generation == Generation{3};
+  }
+};
+
+TEST_F(LeavingNode, Takes_over_from_members_that_have_failed) {
+  EXPECT_TRUE(takes_over_after_exit_code(128 + SIGKILL));
+}
+
+TEST_F(LeavingNode, Does_not_take_over_a_job_that_has_finished) {
+  EXPECT_FALSE(takes_over_after_exit_code(0));
+}
+
 TEST(Roster, A_job_that_is_stopped_while_its_starts_are_held_has_nothing_to_collect) {
   Roster roster({}, kSilenceLimit, {});
   roster.on_status({.machine = 1}, 1, {}, 0, {});

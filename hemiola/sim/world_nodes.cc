@@ -340,6 +340,9 @@ void World::ask_store(const Record& record) {
   }
   const bool is_outdated = record.proposal->after != stored_.generation;
   if (is_outdated && !options_.store_accepts_all) return notify_of_store(record.node);
+  // Like the launcher, the store lets no leaving node take over a job that has ended well.
+  if (any_over_ && over_.ok && !over_.left && stored_.leaves(record.node))
+    return kill_node(record.node);
   if (evicts_majority(record.proposal->membership) && !options_.store_accepts_all) {
     if (!minority_since_) minority_since_ = now_;
     if (now_ - *minority_since_ < options_.store_prefers_majority_for) return;

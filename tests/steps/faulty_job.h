@@ -128,7 +128,8 @@ class FaultyJob {
                                (training_.has_tables && outcome.over.code == ErrorCode::state_lost);
     // A process that starts as the job ends finds nobody. A launcher would end it.
     const auto is_running_member = [this](const Process& process) {
-      return !process.is_over && world_->membership_in_store().has(process.id, process.instance);
+      return !process.is_over && world_->alive(process.id) &&
+             world_->membership_in_store().has(process.id, process.instance);
     };
     outcome.finished |=
         job_finished(outcome.over) && std::ranges::none_of(processes_, is_running_member);
