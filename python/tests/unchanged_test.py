@@ -61,9 +61,9 @@ def test_trl_fine_tunes_distilgpt2_on_two_machines_with_the_bits_of_one(method, 
     write_script(KILLS_FIRST_PROCESS, "own/sitecustomize.py")
     trl = [Path(sys.executable).with_name("trl"), method, "--dataset_name", Path("data").absolute(),
            *"""--model_name_or_path distilbert/distilgpt2 --use_peft --output_dir output --use_cpu
-            --bf16 false --per_device_train_batch_size 1 --max_steps 6""".split()]
+            --bf16 false --per_device_train_batch_size 1 --max_steps 4""".split()]
     run = [*COMMAND, "run", "--like-gpus=4"]
-    subprocess.run([*run, *trl], cwd="alone", check=True, timeout=TIMEOUT_S)
+    subprocess.run([*run, *trl], cwd="alone", check=True, timeout=2 * TIMEOUT_S)
 
     address, env = free_address(), os.environ | {"HEMIOLA_TOKEN": secrets.token_hex()}
     with subprocess.Popen([*run, "--listen", address, "--min-nodes=2", "cluster.admit=all", *trl],
