@@ -626,7 +626,8 @@ class ModelFleet : JobInputs {
   void finish(const std::vector<Peer>& members, NodeOutcome outcome) {
     has_no_disk_ = !save(members);
     if (has_no_disk_) outcome = {kRetryStatus, ErrorCode::unavailable};
-    if (outcome.status == kDoneStatus) {
+    // The members of an attempt that was given up may finish too, but their results do not count.
+    if (outcome.status == kDoneStatus && members[0].child->attempt >= attempt_.id) {
       writer_of_results_ = members[0].child->state.instance;
       results_at_ = members[0].agent->status.machine;
     }
